@@ -41,8 +41,9 @@ pub(super) fn obstacles(state: &State, old: &OldNodes) -> Vec<String> {
                 .to_owned(),
         );
     }
+    let old = Vec::from_iter(old.iter().filter(|(_, it)| MOVES.is_missing_in(**it)).map(describe));
     if !old.is_empty() {
-        let nodes = abridged(Vec::from_iter(old.iter().map(describe)), NODES_NAMED_MAX);
+        let nodes = abridged(old, NODES_NAMED_MAX);
         found.push(MOVES.refusal(&nodes).to_string());
     }
     found

@@ -23,13 +23,13 @@ use crate::master::fault_domains::{check_fault_domains, found_fault_domains};
 use crate::master::heartbeat::heartbeat_round;
 use crate::master::live::Live;
 use crate::master::loading::load_meta_partitions;
-use crate::master::moves::carry_out_moves;
 use crate::master::moves::disks::poll_drains;
 use crate::master::moves::log_growth::limit_logs;
 use crate::master::moves::repairing::{
     clear_repairing_flags, protect_all_hidden, settle_moved_partitions,
 };
 use crate::master::moves::replica_meta::{remove_forgotten_members, repair_replica_meta};
+use crate::master::moves::{appends, carry_out_moves};
 use crate::master::nodes::contacts::note_contacts;
 use crate::master::standby::watch_others;
 use crate::master::usage_limits::record_all_limits;
@@ -199,6 +199,9 @@ const ROUNDS: &[Round] = &[
     }),
     Round::changing("raft logs of copies", MOVED_CHECK_INTERVAL, |m, term| {
         Box::pin(limit_logs(m, term))
+    }),
+    Round::changing("appends behind fences", appends::POLL_INTERVAL, |m, term| {
+        Box::pin(appends::watch_appends(m, term))
     }),
     Round::changing("disks and nodes", DISKS_LOOK_INTERVAL, |m, term| {
         Box::pin(poll_drains(m, term))

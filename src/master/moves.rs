@@ -45,7 +45,7 @@ mod tracker;
 // Released paths.
 pub use drains::{disks, meta_nodes, nodes};
 pub use filling::extents;
-pub(crate) use filling::{log_growth, survivors};
+pub(crate) use filling::{appends, log_growth, survivors};
 pub mod adopt {}
 
 use crate::master::cleanup::still_leads;

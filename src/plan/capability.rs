@@ -34,13 +34,19 @@ pub const META_PING: Capability = since(Release::V3_5_0, "measuring response tim
 const META_MEMBERS: Capability = since(Release::V3_5_2, "checking raft members");
 /// A data node reports its lost disks.
 pub const LOST_DISKS: Capability = since(Release::V3_5_2, "finding lost disks");
-/// A data replica refuses appends and deletions on request, and reports that. Otherwise they bypass
-/// a replica that is hidden from clients.
-pub const REPAIRING_FLAG: Capability = since(Release::V3_5_2, "hiding a replica");
+/// A data replica refuses appends and deletions on request, and reports that. Otherwise a [`crate::fence`]
+/// stops them, but not those to an open file. So the only replica cannot leave: it may have just got one.
+pub const REPAIRING_FLAG: Capability =
+    since(Release::V3_5_2, "moving the only replica of a data partition");
+/// A new data replica has an error of its own for a read beyond the end of a file, starts raft when it is told
+/// to, and accepts an overwrite of no bytes.
+pub const DIRECTED_START: Capability = since(Release::V3_5_2, "starting a new replica");
 /// A meta replica shows whether its raft runs, and what it has stored.
 pub const RAFT_STATUS: Capability = since(Release::V3_5_2, "checking a meta replica");
-/// The last two, and a new data replica shows that it has not started raft.
-pub const MOVES: Capability = since(Release::V3_5_2, "moving or rebuilding a replica");
+/// A meta replica shows its commit index, which is 0 while it stores a snapshot.
+pub const COMMIT_INDEX: Capability = since(Release::V3_4_0, "checking a meta replica");
+/// That, and a data replica reports its raft members and can be paused and reloaded.
+pub const MOVES: Capability = since(Release::V3_4_0, "moving or rebuilding a replica");
 
 /// Replicas of this kind report their raft members.
 pub fn members(kind: PartitionKind) -> Capability {
@@ -52,7 +58,11 @@ pub fn members(kind: PartitionKind) -> Capability {
 
 impl Capability {
     pub fn is_missing(self, reports: &Reports, addr: &str) -> bool {
-        reports.old_nodes().get(addr).is_some_and(|it| *it < self.since)
+        reports.old_nodes().get(addr).is_some_and(|it| self.is_missing_in(*it))
+    }
+
+    pub fn is_missing_in(self, release: Release) -> bool {
+        release < self.since
     }
 
     /// # Errors
@@ -95,7 +105,12 @@ pub(crate) fn may_copy_among<'a>(
     let takes_part = |host: &&str| {
         *host != from || cluster.reports.liveness(kind, host, cluster.now).is_active()
     };
-    MOVES.require(cluster.reports, hosts.filter(takes_part))
+    let hosts = Vec::from_iter(hosts.filter(takes_part));
+    MOVES.require(cluster.reports, &hosts)?;
+    match kind == PartitionKind::Data && hosts == [from] {
+        true => REPAIRING_FLAG.require(cluster.reports, hosts),
+        false => Ok(()),
+    }
 }
 
 /// An old node, for lists.

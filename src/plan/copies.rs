@@ -1,6 +1,7 @@
 //! Which replicas count as complete copies, and when a data partition must refuse appends.
 
 use crate::cluster::Cluster;
+use crate::fence;
 use crate::ids::PartitionId;
 use crate::life::Life;
 use crate::model::record::Extension;
@@ -126,9 +127,13 @@ pub fn hosts_for_clients(state: &State, dp: &DataPartition) -> InternedList<Stri
     hosts_without(state, dp, |host| is_hidden(state, dp, host))
 }
 
-/// The same by what is up now.
+/// The same by what is up now, with the fence if there is one.
 pub fn hosts_in_view(cluster: &Cluster<'_>, dp: &DataPartition) -> InternedList<String> {
-    hosts_without(cluster.state, dp, |host| is_withheld(cluster, dp, host))
+    let hosts = hosts_without(cluster.state, dp, |host| is_withheld(cluster, dp, host));
+    match fence::is_fenced(cluster.state, dp) && !hosts.is_empty() {
+        true => fence::around(&hosts.to_vec()),
+        false => hosts,
+    }
 }
 
 fn hosts_without(

@@ -13,6 +13,7 @@ use super::reports::{DataPartitionReports, DataReplica, Reports};
 use super::volume::Facts;
 use crate::cluster::{Cluster, Moment};
 use crate::copies::hides_replica;
+use crate::fence::is_fenced;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, PartitionStatus, Volume};
 use crate::writes::has_main_class;
@@ -48,6 +49,7 @@ pub fn assess(cluster: &Cluster<'_>, partition: &DataPartition, volume: &Facts) 
         && !volume.forbidden
         && !partition.is_recover
         && !hides_replica(cluster.state, partition)
+        && !is_fenced(cluster.state, partition)
         && !reported.is_repairing();
     let moving =
         partition.has_special_replica_num() && partition.special_replica_decommission_step > 0;

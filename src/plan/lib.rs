@@ -38,6 +38,7 @@ pub mod corrupt;
 pub mod data_partition;
 pub mod eligibility;
 pub mod empty_partitions;
+pub mod fence;
 pub mod forecast;
 pub mod kept_findings;
 pub mod leaders;

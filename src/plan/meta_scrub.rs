@@ -98,11 +98,12 @@ pub fn next_partition(
 /// All are at the same index, and none is applying an entry or a snapshot.
 pub fn are_level(answers: &[Loaded]) -> bool {
     answers.iter().all(|it| {
-        let raft = &it.raft_info.raft_status;
-        it.do_compare
-            && it.apply_id == answers[0].apply_id
-            && raft.applied >= it.committed_id
-            && !raft.restoring_snapshot
+        // An older node shows no raft status. If it were in the midst of an entry, the others would get ahead.
+        let is_idle = match it.raft_status() {
+            Some(raft) => raft.applied >= it.committed_id,
+            None => answers.iter().all(|other| other.committed_id == it.committed_id),
+        };
+        it.do_compare && it.apply_id == answers[0].apply_id && is_idle && !it.is_storing_snapshot()
     })
 }
 
@@ -116,11 +117,10 @@ pub fn difference(answers: &[Loaded]) -> Option<String> {
     // A leader takes an inode number before it proposes, and keeps it after a failure: former leaders may be
     // ahead. A follower that is behind all others would use a number twice.
     let highest = answers.iter().map(|it| it.max_inode).max()?;
-    let behind = Vec::from_iter(
-        answers.iter().filter(|it| it.max_inode < highest).map(|it| &it.raft_info.raft_status),
-    );
+    let behind =
+        Vec::from_iter(answers.iter().filter(|it| it.max_inode < highest).map(Loaded::raft_status));
     let differs = counts_differ(answers)
-        || matches!(behind[..], [it] if answers.len() > 2 && it.state != "StateLeader");
+        || matches!(behind[..], [Some(it)] if answers.len() > 2 && it.state != "StateLeader");
     let each = answers.iter().map(|it| {
         format!(
             "{} has {} inodes, {} dentries and cursor {}",

@@ -41,6 +41,10 @@ pub enum Reason {
     NewMasterLeader,
     Election,
     LateReopening,
+    /// Clients and meta nodes may still append and delete.
+    ViewsLackFence {
+        secs: u64,
+    },
     LateAddition {
         node: String,
     },
@@ -250,6 +254,7 @@ impl Reason {
             | LateAddition { .. }
             | LateRemoval { .. }
             | MemberDisputed { .. }
+            | ViewsLackFence { .. }
             | ViewsLackTarget { .. }
             | WriteBudget { moving: 0 }
             | LocalClients { .. }
@@ -354,6 +359,7 @@ impl fmt::Display for Reason {
             LateAddition { node } => write!(f, "an earlier request to add {node} may still be in flight"),
             LateRemoval { node } => write!(f, "a previous leader may have requested the removal of {node}"),
             MemberDisputed { node } => write!(f, "the replicas disagree whether {node} is a raft member: waiting for their next reports"),
+            ViewsLackFence { secs } => write!(f, "the copy starts in {secs} s, once clients have stopped appending: a node is older than v3.5.2"),
             ViewsLackTarget { from, to, secs } => write!(f, "{from} will be removed in {secs} s, once all clients know about {to}"),
             ViewsHaveTarget { to, secs } => write!(f, "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"),
             OutdatedReport { node } => write!(f, "the leader is behind: waiting for a current report of {node}"),

@@ -136,7 +136,7 @@ fn piece(packet: &Packet, offset: u64, data: &[u8]) -> Packet {
 }
 
 fn read(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies {
-    let (header, now) = (&packet.header, state.now);
+    let (header, now, is_old) = (&packet.header, state.now, state.is_old(addr));
     let (replica, part) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
     if replica.fails_since.is_some() {
         return Err((ResultCode::INTRA_GROUP_NET_ERR, "read: input/output error"));
@@ -153,7 +153,7 @@ fn read(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies {
     }
     let start = header.extent_offset as u64;
 
-    let beyond = match part.is_recovering {
+    let beyond = match part.is_recovering && !is_old {
         true => (ResultCode::DP_REPAIR_ERR, "data partition is repairing"),
         false => (ResultCode::INTRA_GROUP_NET_ERR, "EOF"),
     };
@@ -306,6 +306,7 @@ impl State {
     ) -> Result<(), Refusal> {
         hosts.iter().try_for_each(|host| {
             self.node(host).filter(|node| node.is_reachable()).ok_or(NO_PARTITION)?;
+            let minds_flag = minds_flag && !self.is_old(host);
             let (_, part) = self.replica(host, pid).ok_or(NO_PARTITION)?;
             if minds_flag && part.is_repairing {
                 return Err(UNDER_REPAIR);

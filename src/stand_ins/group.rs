@@ -106,7 +106,8 @@ impl State {
         };
         if by_force {
             self.moved.insert((kind, pid));
-            if let Some((replica, part)) = self.replica(addr, pid) {
+            let has_effect = !self.is_old(addr) || self.knows(addr, pid, remove);
+            if let Some((replica, part)) = self.replica(addr, pid).filter(|_| has_effect) {
                 (replica.is_new, part.is_repairing) = (false, repairing);
             }
             if let Some(node) = self.node(addr) {

@@ -198,9 +198,7 @@ pub(super) fn handle(
                         && !state.knows(addr, pid, &remove) =>
                 {
                     answer(
-                        state
-                            .commit(addr, pid, Entry::Members(repairing))
-                            .ok_or("no leader".into()),
+                        state.commit(addr, pid, Entry::Marker(repairing)).ok_or("no leader".into()),
                     )
                 }
                 Some(remove) => {
@@ -249,6 +247,7 @@ pub(super) fn handle(
             state.reload(addr, pid);
             ok("")
         }
+        Opcode::SET_REPAIRING_STATUS if state.is_old(addr) => refuse("unknown opcode".into()),
         Opcode::SET_REPAIRING_STATUS if !state.leads(addr, pid) => {
             refuse("raft is not the leader".into())
         }
@@ -280,10 +279,13 @@ pub(super) fn handle(
             let is_storing =
                 state.node(addr).is_some_and(|node| node.view.parts[&pid].is_recovering);
             let stored = u64::from(!is_storing);
-            let loaded = json!({
+            let mut loaded = json!({
                 "PartitionID": pid, "DoCompare": true, "ApplyID": 1, "CommittedID": stored, "MaxInode": 1, "DentryCount": 0, "InodeCount": 1,
                 "Addr": addr, "RaftInfo": {"RaftStatus": {"Applied": stored, "RestoringSnapshot": is_storing}},
             });
+            if let Some(loaded) = loaded.as_object_mut().filter(|_| state.is_old(addr)) {
+                loaded.remove("RaftInfo");
+            }
             ok(loaded.to_string())
         }
         // Every volume is an empty directory.

@@ -1,16 +1,39 @@
-//! Nodes of older releases. Only the keys that they post are modelled.
+//! Nodes of older releases: the keys that they post, and since v3.4.0 what their replicas do.
 
-use super::fleet::Fleet;
+use super::fleet::{Fleet, Node, State};
 use crate::wire::release::{Release, HEARTBEAT_KEYS};
 use bytes::Bytes;
 use serde_json::{Map, Value};
 
+impl Node {
+    /// Before v3.5.2 a data replica has no repairing flag, and a meta replica shows neither its members nor its raft status.
+    pub(super) fn is_old(&self) -> bool {
+        self.release < Release::V3_5_2
+    }
+}
+
+impl State {
+    pub(super) fn is_old(&self, addr: &str) -> bool {
+        self.nodes.iter().any(|node| node.view.addr == addr && node.is_old())
+    }
+}
+
 impl Fleet {
+    /// Changes a node's release without a restart.
     #[doc(hidden)]
     pub fn set_release(&self, addr: &str, release: Release) {
         if let Some(node) = self.lock().node(addr) {
+            if node.is_old() {
+                node.view.parts.values_mut().for_each(|part| part.is_repairing = false);
+            }
             node.release = release;
+            node.said.clear();
         }
+    }
+
+    #[doc(hidden)]
+    pub fn is_old(&self, addr: &str) -> bool {
+        self.lock().is_old(addr)
     }
 
     /// A task without the keys that the node does not know.

@@ -45,6 +45,8 @@ pub enum Entry {
     },
     /// A change of the members, with the repairing flag.
     Members(bool),
+    /// The removal of a node that is no member. It changes nothing on an old node.
+    Marker(bool),
     /// The repairing flag alone. It does not count as applied.
     Repairing(bool),
     /// The first entry of a leader. It does not count either.
@@ -183,7 +185,7 @@ impl Replica {
     }
 
     /// Applies what it has not passed yet, unless an entry stops its raft.
-    fn follow(&mut self, group: &Group, part: &mut Part, now: i64) {
+    fn follow(&mut self, group: &Group, part: &mut Part, now: i64, is_old: bool) {
         if now >= self.reconnects_at {
             self.received = group.last();
             // The snapshot stands for all that the leader has applied.
@@ -212,7 +214,10 @@ impl Replica {
                     self.will_write(*extent, *offset, data.len(), now);
                     self.extent(*extent).into_iter().for_each(|it| it.overwrite(*offset, data));
                 }
-                Entry::Members(flag) => (self.is_new, part.is_repairing) = (false, *flag),
+                Entry::Marker(_) if is_old => {}
+                Entry::Members(flag) | Entry::Marker(flag) => {
+                    (self.is_new, part.is_repairing) = (false, *flag)
+                }
                 Entry::Repairing(flag) => part.is_repairing = *flag,
             }
             self.passed += 1;
@@ -348,9 +353,10 @@ impl State {
             }
             let node =
                 self.nodes.iter_mut().find(|node| node.view.addr == *addr).expect("a holder");
+            let is_old = node.is_old();
             let (replica, part) = (node.replicas.get_mut(&pid), node.view.parts.get_mut(&pid));
             if let Some((replica, part)) = replica.zip(part) {
-                replica.follow(&self.groups[&pid], part, self.now);
+                replica.follow(&self.groups[&pid], part, self.now, is_old);
             }
         }
         self.cut_log(pid, &holders);
@@ -389,6 +395,7 @@ impl State {
             return;
         }
         let is_up = self.node(&first).is_some_and(|node| node.view.up);
+        let is_old = self.is_old(addr);
         let listed = |replica: &Replica| -> BTreeSet<u64> {
             let all = replica.extents.iter();
             let old = all.filter(|(id, it)| !is_tiny(**id) && it.appended + LISTED_AFTER < now);
@@ -398,7 +405,8 @@ impl State {
             self.replica(&first, pid).map(|(it, _)| (it.bytes_up_to(u64::MAX), listed(it)));
         let Some((replica, part)) = self.replica(addr, pid) else { return };
         let is_complete = wanted.is_some_and(|(bytes, extents)| {
-            replica.bytes_up_to(u64::MAX) >= bytes && extents.is_subset(&listed(replica))
+            replica.bytes_up_to(u64::MAX) >= bytes
+                && (is_old || extents.is_subset(&listed(replica)))
         });
         replica.reserves &= first == addr || is_paused || !is_up;
         if first == addr || (is_up && is_complete && !is_paused) {

@@ -204,7 +204,7 @@ pub(super) fn data_partition(
         need_compare: true,
         decommission_repair_progress: if part.is_stopped { 0.0 } else { 1.0 },
         local_peers: part.peers.clone().into(),
-        is_repairing: part.is_repairing,
+        is_repairing: part.is_repairing && !node.is_old(),
         ..Default::default()
     }
 }
@@ -239,6 +239,7 @@ fn meta_partition(state: &State, node: &Node, (pid, part): (&u64, &Part)) -> Met
         // Unavailable without a leader, read-only when no inode number is left.
         status: match state.leader(Kind::Meta, *pid, &part.peers) {
             None if state.repairs => -1,
+            _ if node.is_old() && part.peers.iter().all(|it| it.id.0 != node.view.id) => -1,
             _ if cursor >= Some(part.end) => 1,
             _ => 2,
         },
@@ -249,7 +250,7 @@ fn meta_partition(state: &State, node: &Node, (pid, part): (&u64, &Part)) -> Met
         inode_cnt: 1,
         uid_info,
         quota_report_infos,
-        local_peers: part.peers.clone().into(),
+        local_peers: if node.is_old() { Vec::new() } else { part.peers.clone() }.into(),
         ..Default::default()
     }
 }

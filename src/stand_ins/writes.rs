@@ -42,6 +42,16 @@ impl State {
         [draw, group.writes].map(u64::to_be_bytes).concat().repeat(PAGE as usize / 16)
     }
 
+    /// Extends the first extent. Returns the number of the page, if it was acknowledged.
+    fn append_page(&mut self, pid: u64, hosts: &[String]) -> Option<u64> {
+        if hosts.iter().any(|host| self.replica(host, pid).is_none()) {
+            return None;
+        }
+        let data = self.next_page(pid, 0);
+        let size = self.group(pid).acknowledged.get(&FIRST_EXTENT).map_or(0, |it| it.size);
+        self.append(hosts, pid, FIRST_EXTENT, size, &data).ok().map(|()| size / PAGE)
+    }
+
     /// Has the replica every extent at its full length? Overwrites and open files are not looked at.
     pub(crate) fn has_all_extents(&self, addr: &str, pid: u64) -> Option<bool> {
         let node = self.nodes.iter().find(|node| node.view.addr == addr)?;
@@ -127,18 +137,19 @@ impl Fleet {
         }
     }
 
-    /// A client appends a page to a file that it has kept open since these were the hosts.
+    /// A client appends a page to a file that it has kept open since these were the hosts. The file was idle
+    /// when a newer host was added, so no check blames a master if that one lacks the page.
     #[doc(hidden)]
     pub fn append_to_open_file(&self, pid: u64, hosts: &[String]) -> bool {
         let mut state = self.lock();
-        if hosts.iter().any(|host| state.replica(host, pid).is_none()) {
-            return false;
-        }
-        let (data, now) = (state.next_page(pid, 0), state.now);
-        let size = state.group(pid).acknowledged.get(&FIRST_EXTENT).map_or(0, |it| it.size);
-        let is_written = state.append(hosts, pid, FIRST_EXTENT, size, &data).is_ok();
-        state.group(pid).bypassed.extend(is_written.then_some(((FIRST_EXTENT, size / PAGE), now)));
-        is_written
+        let (page, now) = (state.append_page(pid, hosts), state.now);
+        page.map(|page| state.group(pid).bypassed.insert((FIRST_EXTENT, page), now)).is_some()
+    }
+
+    /// The same for a file that is never idle.
+    #[doc(hidden)]
+    pub fn append_to_log(&self, pid: u64, hosts: &[String]) -> bool {
+        self.lock().append_page(pid, hosts).is_some()
     }
 
     /// The node has a replica of the data partition, and has yet to copy some of it.

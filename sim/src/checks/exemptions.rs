@@ -27,10 +27,11 @@ pub enum Exemption {
     Condemned,
     StalledCopy,
     NoEvidence,
+    OpenFile,
 }
 
 /// Each exemption with its invariant and its case, in the order of their declaration.
-pub const ALL: [(Exemption, &str); 18] = [
+pub const ALL: [(Exemption, &str); 19] = [
     (Exemption::LostQuorum, "T4: a partition without quorum after a loss"),
     (Exemption::Standing, "T4: work that truly waits for a lost node, room or an operator"),
     (Exemption::Discarded, "T4: a discarded partition"),
@@ -52,6 +53,10 @@ pub const ALL: [(Exemption, &str); 18] = [
     (Exemption::Condemned, "T7: a replica that a scrub has condemned"),
     (Exemption::StalledCopy, "P5: an earlier move whose partition has no quorum"),
     (Exemption::NoEvidence, "T6, T11, T12: damage that no reachable node could show"),
+    (
+        Exemption::OpenFile,
+        "T7: one of three replicas on old nodes, beside a file that gets appends",
+    ),
 ];
 
 /// How often a check met its subject, and how often it was excused then.

@@ -1,13 +1,15 @@
-//! Nothing relies on a behaviour that a node's release lacks, and operators are told so.
+//! Replicas move beside nodes without a repairing flag. Nothing relies on a behaviour that a node's release lacks,
+//! and operators are told what is too old.
 
 use crate::scrub::{found, scrub};
-use crate::support::partition::{on_partition, OnPartition, AGED};
+use crate::support::partition::{on_partition, on_single_master, OnPartition, AGED};
 use crate::support::{led, reply};
 use cfs_master::internal::wire::release::Release::{self, *};
-use cfs_sim::nodes::Damage;
+use cfs_master::model::{Ending, Evidence, Move, PastMove, Phase, Task};
+use cfs_sim::nodes::{Damage, Kind, Write};
 use serde_json::json;
 
-const NEEDS: &str = "needs CubeFS v3.5.2 or later";
+const NEEDS: &str = "needs CubeFS v3.4.0 or later";
 
 async fn run(it: &OnPartition, nodes: &[String], release: Release) {
     nodes.iter().for_each(|addr| it.cluster.fleet().set_release(addr, release));
@@ -27,28 +29,25 @@ async fn spares(it: &OnPartition) -> Vec<String> {
 
 #[test]
 fn no_request_starts_a_move_beside_an_old_host() {
-    for release in [V3_3_2, V3_4_0, V3_5_0, V3_5_1] {
-        on_partition(AGED, move |it| async move {
-            let (data, spare) = (it.hosts().await, spares(&it).await.remove(0));
-            let meta =
-                led(&it.cluster).await.1.meta_partitions.values().next().unwrap().hosts.to_vec();
-            run(&it, &[data[0].clone(), meta[0].clone()], release).await;
-            for target in [
-                format!("/dataPartition/decommission?id={AGED}&addr={}", data[0]),
-                format!("/dataPartition/decommission?id={AGED}&addr={}", data[1]),
-                format!("/dataReplica/add?id={AGED}&addr={spare}"),
-                format!("/metaPartition/decommission?id=1&addr={}", meta[1]),
-                format!("/why?node={}&format=json", data[0]),
-                format!("/why?dataPartition={AGED}&format=json"),
-            ] {
-                assert_says(&it, &target, NEEDS).await;
-            }
-            assert!(led(&it.cluster).await.1.moves.is_empty());
-            assert_says(&it, "/health?format=json", &format!("{} ({release} or older)", meta[0]))
-                .await;
-            assert_says(&it, "/fsck?format=json", &meta[0]).await;
-        });
-    }
+    on_partition(AGED, |it| async move {
+        let release = V3_3_2;
+        let (data, spare) = (it.hosts().await, spares(&it).await.remove(0));
+        let meta = led(&it.cluster).await.1.meta_partitions.values().next().unwrap().hosts.to_vec();
+        run(&it, &[data[0].clone(), meta[0].clone()], release).await;
+        for target in [
+            format!("/dataPartition/decommission?id={AGED}&addr={}", data[0]),
+            format!("/dataPartition/decommission?id={AGED}&addr={}", data[1]),
+            format!("/dataReplica/add?id={AGED}&addr={spare}"),
+            format!("/metaPartition/decommission?id=1&addr={}", meta[1]),
+            format!("/why?node={}&format=json", data[0]),
+            format!("/why?dataPartition={AGED}&format=json"),
+        ] {
+            assert_says(&it, &target, NEEDS).await;
+        }
+        assert!(led(&it.cluster).await.1.moves.is_empty());
+        assert_says(&it, "/health?format=json", &format!("{} ({release} or older)", meta[0])).await;
+        assert_says(&it, "/fsck?format=json", &meta[0]).await;
+    });
 }
 
 #[test]
@@ -57,14 +56,14 @@ fn healing_waits_for_the_upgrade_of_hosts_or_targets_but_not_of_the_dead_node() 
         on_partition(AGED, move |it| async move {
             let hosts = it.hosts().await;
             let old = if are_hosts_old { hosts[1..].to_vec() } else { spares(&it).await };
-            run(&it, &[&old, &hosts[..1]].concat(), V3_5_0).await;
+            run(&it, &[&old, &hosts[..1]].concat(), V3_3_2).await;
             it.ask("/autopilot/set?duty=heal&mode=on&wait=1m&format=json").await;
             it.kill(&hosts[0]);
             it.pass(300).await;
             assert_eq!(it.hosts().await, hosts);
             assert_says(&it, "/health?format=json", "cannot be rebuilt, because nodes are too old")
                 .await;
-            run(&it, &old, V3_5_2).await;
+            run(&it, &old, V3_5_0).await;
             it.pass(600).await;
             let healed = it.counted().await;
             assert!(healed.len() == 3 && !healed.contains(&hosts[0]), "{healed:?}");
@@ -83,5 +82,165 @@ fn the_oldest_nodes_may_stop_and_their_damage_is_named_but_not_condemned() {
             found(&scrub(&it, "&deep=true").await),
             json!([[1_025, "differs", [bad], false]])
         );
+    });
+}
+
+/// The hosts that clients are told.
+async fn view(it: &OnPartition) -> Vec<String> {
+    let view = it.ask("/client/partitions?name=vol1").await;
+    let own =
+        view["DataPartitions"].as_array().unwrap().iter().find(|dp| dp["PartitionID"] == it.id);
+    serde_json::from_value(own.unwrap()["Hosts"].clone()).unwrap()
+}
+
+/// Writes once a second until the move has ended, with hosts that are up to two minutes old. If `appends` says so,
+/// it also appends to a file that was opened before the move, until that fails.
+async fn write_through(
+    it: &OnPartition,
+    request: &str,
+    appends: impl Fn(&Move) -> bool,
+) -> PastMove {
+    let (fleet, mut hosts) = (it.cluster.fleet(), view(it).await);
+    let mut open = Some(hosts.clone());
+    let ask = it.ask(request);
+    let write = async {
+        for second in 1..3_000 {
+            it.pass(1).await;
+            if second % 120 == 0 {
+                hosts = view(it).await;
+            }
+            let state = led(&it.cluster).await.1;
+            let write = [Write::Append, Write::Overwrite, Write::Delete][second as usize % 3];
+            fleet.write(it.env.wall().0, it.id, &hosts, write, second);
+            if state.moves.values().any(|mv| appends(mv)) {
+                open.take_if(|hosts| !fleet.append_to_log(it.id, hosts));
+            }
+            for host in it.counted().await {
+                assert_eq!(fleet.lost_write(Kind::Data, &host, it.id), None, "{host}");
+            }
+            if let Some(past) = state.past_moves.values().next_back() {
+                return PastMove::clone(past);
+            }
+        }
+        panic!("the move does not end");
+    };
+    tokio::join!(ask, write).1
+}
+
+async fn decommission(it: &OnPartition) -> String {
+    format!("/dataPartition/decommission?id={}&addr={}", it.id, it.hosts().await[2])
+}
+
+#[test]
+fn a_data_replica_moves_at_the_first_attempt_whichever_nodes_are_old() {
+    // The three hosts, and the spare node.
+    for old in [&[0, 1, 2, 3][..], &[0, 1, 2], &[0], &[2], &[3]] {
+        on_single_master(AGED, move |it| async move {
+            let nodes = [it.hosts().await, spares(&it).await].concat();
+            run(&it, &Vec::from_iter(old.iter().map(|n| nodes[*n].clone())), V3_5_0).await;
+            let PastMove { ending, last, .. } =
+                write_through(&it, &decommission(&it).await, |_| false).await;
+            assert_eq!((ending, last.task), (Ending::Done, Task::Relay), "{old:?}");
+            assert_eq!(last.attempts, [], "an attempt has failed");
+            assert_eq!(last.transfer.evidence, Some(Evidence::Bytes));
+            it.pass(20).await;
+            assert_eq!(view(&it).await, it.hosts().await);
+            assert!(it.cluster.fleet().takes_append(it.id, &it.hosts().await), "{old:?}");
+            assert_eq!(it.ask("/health").await["Problems"], json!([]));
+        });
+    }
+}
+
+#[test]
+fn an_added_replica_misses_no_append() {
+    on_single_master(AGED, |it| async move {
+        run(&it, &it.cluster.fleet().addrs(), V3_5_1).await;
+        let add = format!("/dataReplica/add?id={AGED}&addr={}", spares(&it).await[0]);
+        let moved = write_through(&it, &add, |_| false).await;
+        assert_eq!((moved.ending, moved.last.attempts), (Ending::Done, vec![]), "appends went on");
+    });
+}
+
+#[test]
+fn an_open_file_makes_the_old_replica_leave_first_and_keep_a_backup() {
+    let is_due = [
+        |_: &Move| true,
+        |mv: &Move| mv.phase == Phase::Repairing || mv.phase == Phase::Verifying,
+        |mv: &Move| cfs_sim::checks::copies::is_declared_verified(mv),
+    ];
+    for appends in is_due {
+        on_single_master(AGED, move |it| async move {
+            run(&it, &it.cluster.fleet().addrs(), V3_4_0).await;
+            let from = it.hosts().await.remove(2);
+            let PastMove { ending, last, .. } =
+                write_through(&it, &decommission(&it).await, appends).await;
+            assert_eq!((ending, last.task), (Ending::Done, Task::Replace), "it has stayed");
+            assert!(last.attempts[0].error.contains("keeps appending"), "{:?}", last.attempts);
+            assert_says(
+                &it,
+                &format!("/dataNode/get?addr={from}"),
+                &format!(r#""BackupDataPartitions":[{AGED}]"#),
+            )
+            .await;
+        });
+    }
+}
+
+#[test]
+fn the_only_replica_stays_on_an_old_node() {
+    on_single_master(AGED, |it| async move {
+        it.ask("/admin/createVol?name=one&owner=alice&capacity=10&replicaNum=1&followerRead=true")
+            .await;
+        run(&it, &it.cluster.fleet().addrs(), V3_5_1).await;
+        let state = led(&it.cluster).await.1;
+        let dp = state.data_partitions.values().find(|it| it.hosts.len() == 1).unwrap();
+        let request =
+            format!("/dataPartition/decommission?id={}&addr={}", dp.partition_id, dp.hosts[0]);
+        assert_says(&it, &request, "only replica of a data partition needs CubeFS v3.5.2").await;
+    });
+}
+
+#[test]
+fn a_damaged_replica_is_hidden_behind_a_fence_and_replaced() {
+    on_single_master(AGED, |it| async move {
+        run(&it, &it.cluster.fleet().addrs(), V3_5_0).await;
+        let (fleet, bad) = (it.cluster.fleet(), it.hosts().await.remove(2));
+        fleet.damage(&bad, it.id, 1_025, Damage::Rot(5_000));
+        assert_eq!(
+            found(&scrub(&it, "&deep=true").await),
+            json!([[1_025, "differs", [bad], true]])
+        );
+        it.pass(10).await;
+        let hosts = view(&it).await;
+        assert!(!hosts.contains(&bad) && !fleet.takes_append(it.id, &hosts), "{hosts:?}");
+        scrub(&it, "&deep=true&repair=true").await;
+        assert_eq!(it.until_moved(true).await.ending, Ending::Done);
+        it.pass(20).await;
+        assert!(fleet.takes_append(it.id, &view(&it).await) && !it.hosts().await.contains(&bad));
+    });
+}
+
+#[test]
+fn a_meta_replica_moves_and_a_failed_attempt_leaves_nothing_behind() {
+    on_single_master(1, |it| async move {
+        run(&it, &it.cluster.fleet().addrs(), V3_5_0).await;
+        let state = led(&it.cluster).await.1;
+        let hosts = state.meta_partitions.values().next().unwrap().hosts.to_vec();
+        let spare = state.meta_nodes.values().find(|it| !hosts.contains(&it.addr)).unwrap();
+        it.kill(&spare.addr);
+        reply(&it.cluster, &it.env, &format!("/metaReplica/add?id=1&addr={}", spare.addr)).await;
+        it.start(&spare.addr);
+        it.find(false, |state| {
+            (state.moves.is_empty() && state.leftovers.is_empty()).then_some(())
+        })
+        .await;
+        it.pass(15).await;
+        it.ask(&format!("/metaPartition/decommission?id=1&addr={}", hosts[0])).await;
+        it.find(false, |state| {
+            (state.moves.is_empty() && state.leftovers.is_empty()).then_some(())
+        })
+        .await;
+        let holders = it.holders(Kind::Meta);
+        assert!(holders.len() == 3 && !holders.contains(&hosts[0]), "{holders:?}");
     });
 }

@@ -6,6 +6,9 @@ use std::process::Command;
 /// The bug, the start of its test's name, and a part of the expected failure.
 const CASES: &[(&str, &str, &str)] = &[
     ("a guessed index is trusted", "a_volume_has_one_owner", "at index"),
+    ("old nodes refuse appends", "an_added_replica", "appends went on"),
+    ("a fence takes effect at once", "an_added_replica", "appends went on"),
+    ("a fence stops an open file", "an_open_file", "it has stayed"),
     ("each extent comes from its source", "an_extent_that_the_old_replicas", "of extent"),
     ("applied indexes prove every copy", "earlier_overwrites", "an overwrite of"),
     ("an unseen snapshot is trusted", "earlier_overwrites", "an overwrite of"),

@@ -41,7 +41,7 @@ pub struct Takeover {
     /// Rehearse beside the running Go master, and change nothing.
     #[arg(long)]
     check: bool,
-    /// Accept storage nodes older than v3.5.2. Their partitions cannot be healed or drained until they are upgraded.
+    /// Accept storage nodes older than v3.4.0. Their partitions cannot be healed or drained until they are upgraded.
     #[arg(long, conflicts_with = "back")]
     allow_old_nodes: bool,
     /// Continue although a disk seems too small, a master is unreachable, or the store differs from what the Go leader serves.

@@ -13,6 +13,7 @@ use crate::plan::autopilot::{Kept, LastSizes, Lowered};
 use crate::plan::backups::{Backups, RestoredAt, Undoable};
 use crate::plan::copies::HiddenSource;
 use crate::plan::corrupt::Corrupt;
+use crate::plan::fence::Fence;
 use crate::plan::local_clients::LastSeen;
 use crate::plan::meta_scrub::MetaScrubs;
 use crate::plan::moves::attempts::Paused;
@@ -30,9 +31,10 @@ type Check = fn(&Extra) -> Result<(), Unreadable>;
 
 const AUTOPILOT: &[Check] =
     &[part::<Handover>, part::<Kept>, part::<LastSeen>, part::<LastSizes>, part::<Marks>];
-const DAMAGE: &[Check] = &[part::<Proven>];
+const DAMAGE: &[Check] = &[part::<Fence>, part::<Proven>];
 const LEFTOVER: &[Check] = &[part::<Undoable>];
 const MOVE: &[Check] = &[
+    part::<Fence>,
     part::<Forced>,
     part::<HiddenSource>,
     part::<Origin>,

@@ -6,11 +6,12 @@ use crate::ids::Term;
 use crate::limits;
 use crate::master::moves::repairing::end_repairing;
 use crate::model::{
-    DataPartition, Ending, InternedList, Key, Leftover, MetaPartition, Move, PartitionKey,
+    Damage, DataPartition, Ending, InternedList, Key, Leftover, MetaPartition, Move, PartitionKey,
     PartitionKind, PastMove, Phase,
 };
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::HiddenSource;
+use crate::plan::fence::Fence;
 use crate::plan::moves::movable::{apply_change, Effect, Stamp};
 use crate::plan::moves::precedence::Displaced;
 use crate::plan::moves::{MoveChange, LATE_MAX};
@@ -138,9 +139,13 @@ pub fn make_unless_overtaken(
     mv: &Move,
     stamp: &Stamp,
 ) -> Result<Effect, ApiError> {
-    // The decision to begin may have named a disk.
+    // The decision to begin may have named a disk, and turned the fence on.
     let is_same = |now: &Arc<Move>| match change {
-        MoveChange::Begin { .. } => Move { to_disk: mv.to_disk.clone(), ..Move::clone(now) } == *mv,
+        MoveChange::Begin { .. } => {
+            let mut decided = Move { to_disk: mv.to_disk.clone(), ..Move::clone(now) };
+            decided.extra.edit(|it: &mut Fence| it.is_on |= Fence::of(mv).is_on);
+            decided == *mv
+        }
         _ => **now == *mv,
     };
     let now = txn.read::<Move>(&crate::model::Record::key(mv)).filter(is_same);
@@ -185,6 +190,14 @@ pub(crate) fn make(
             left.extra = earlier.extra.clone();
         }
         txn.put(left);
+    }
+    // A replica may still be hidden when the move has ended, and the new host may have no repairing flag.
+    if *change == MoveChange::Joined && Fence::of(mv).is_on {
+        if let Some(damage) = txn.read::<Damage>(&Key::Damage(mv.partition).to_string()) {
+            let mut damage = Damage::clone(&damage);
+            Fence::turn_on(&mut damage.extra);
+            txn.put(damage);
+        }
     }
     if let Some(addr) = &effect.confirmed {
         txn.delete::<Leftover>(&Key::Leftover(key.0, key.1, addr.clone()).to_string());

@@ -1,6 +1,7 @@
 //! What the executor of moves decides and remembers between its requests and commits. No I/O.
 
 use super::changes::{may_come_back, stamp_at};
+use super::filling::appends;
 use super::tracker::Priming;
 use super::{LeftoverKey, MetaMove};
 use crate::env::Mono;
@@ -13,7 +14,9 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::autopilot::Drains;
+use crate::plan::capability::members;
 use crate::plan::cluster::{Cluster, Moment};
+use crate::plan::fence;
 use crate::plan::moves::meta::{self, target};
 use crate::plan::moves::movable::{Effect, Stamp};
 use crate::plan::moves::precedence::Rank;
@@ -63,7 +66,11 @@ impl Decisions<'_> {
     fn step_of(&mut self, mv: &Move) -> Action {
         self.live.moves.progress(mv).memory.since.get_or_insert(self.moment.now);
         let lacks_target = self.live.moves.progress(mv).lacked_target == Some(mv.failures);
+        let is_bypassed = self.live.moves.progress(mv).sources.keep_growing();
         match self.view(mv, |view| view.action()) {
+            Action::Wait(Reason::ViewsLackFence { .. }, _) if is_bypassed => {
+                Action::Change(appends::rejection())
+            }
             Action::Wait(reason, until) if lacks_target => Action::Wait(reason.for_room(), until),
             Action::Ask(removal @ (Ask::RemoveMember { .. } | Ask::Forget { .. })) => {
                 outdated_survivor(&self.cluster(), mv).map_or(Action::Ask(removal), |node| {
@@ -84,6 +91,7 @@ impl Decisions<'_> {
         self.live.moves.moves.retain(|key, _| state.moves.contains_key(key));
         self.live.moves.leftovers.retain(|key, _| state.leftovers.contains_key(key));
         self.live.moves.leftover_waits.retain(|key, _| state.leftovers.contains_key(key));
+        self.live.moves.expelled.retain(|key, _| state.leftovers.contains_key(key));
         self.live.moves.reopenings.retain(|(_, until)| now < *until);
         for (key, mv) in state.moves.iter().filter(|(key, _)| !busy.contains(&Job::Move(**key))) {
             match self.step_of(mv) {
@@ -107,7 +115,7 @@ impl Decisions<'_> {
                 continue;
             }
             let known = *self.live.moves.known(key, now);
-            match leftover::step(left, &known, &self.situation(left, known.since)) {
+            match leftover::step(left, &known, &self.situation(left, &known)) {
                 Ok(_) => due.push(job),
                 Err((reason, until)) => {
                     waits(until);
@@ -177,7 +185,8 @@ impl Decisions<'_> {
         live.moves.full_until = None;
         if let Some(left) = &effect.left {
             // A later leftover on this node starts with an empty memory.
-            live.moves.leftovers.remove(&(left.kind, left.partition, left.addr.clone()));
+            live.moves.leftovers.remove(&key_of(left));
+            live.moves.expelled.remove(&key_of(left));
         }
         if mv.kind == PartitionKind::Meta {
             let reported = live.reports.meta_partition_mut(mv.partition);
@@ -216,7 +225,7 @@ impl Decisions<'_> {
     }
 
     /// Decides which waiting decommissions start, by rank and then by weight. A move names the disk that is
-    /// planned for it.
+    /// planned for it, and has its fence.
     pub fn beginnings(&mut self, random: &mut Random<'_>) -> Vec<(Arc<Move>, MoveChange)> {
         let moment = self.moment;
         let state = &moment.state;
@@ -257,11 +266,13 @@ impl Decisions<'_> {
                 };
             match (admitted, drains.disk(key)) {
                 (Err(reason), _) => live.moves.progress(mv).set_wait(Some((reason, None))),
-                (Ok(change @ MoveChange::Begin { .. }), Some(disk)) => {
-                    changes.push((
-                        Arc::new(Move { to_disk: disk.to_owned(), ..Move::clone(mv) }),
-                        change,
-                    ));
+                (Ok(change @ MoveChange::Begin { .. }), disk) => {
+                    let mut mv = Move::clone(mv);
+                    disk.into_iter().for_each(|disk| disk.clone_into(&mut mv.to_disk));
+                    if let Some(to) = newcomer(&change) {
+                        fence::prepare(&moment.view(&live.reports), &mut mv, &to.addr);
+                    }
+                    changes.push((Arc::new(mv), change));
                 }
                 (Ok(change), _) => changes.push((mv.clone(), change)),
             }
@@ -291,12 +302,12 @@ impl Decisions<'_> {
     pub fn leftover(&mut self, key: &LeftoverKey) -> Option<(Arc<Leftover>, leftover::Step)> {
         let left = self.moment.state.leftovers.get(key)?.clone();
         let known = *self.live.moves.known(key, self.moment.now);
-        let step = leftover::next(&left, &known, &self.situation(&left, known.since));
+        let step = leftover::next(&left, &known, &self.situation(&left, &known));
         Some((left, step))
     }
 
-    fn situation(&self, left: &Leftover, since: Duration) -> leftover::Now {
-        let (state, cluster) = (&self.moment.state, self.cluster());
+    fn situation(&self, left: &Leftover, known: &leftover::Known) -> leftover::Now {
+        let (state, cluster, since) = (&self.moment.state, self.cluster(), known.since);
         // A deleted or discarded partition has no raft group.
         let none = (false, Some(false), false);
         let (is_host, is_member, can_expel) = match left.kind {
@@ -316,10 +327,20 @@ impl Decisions<'_> {
                 (dp.has_host(&left.addr), is_member, can_expel)
             }),
             PartitionKind::Meta => state.meta_partitions.get(&left.partition).map_or(none, |mp| {
-                let can_expel =
-                    !meta::allowed::expelled_by(&cluster, mp, &left.addr, since).is_empty();
+                let via = meta::allowed::expelled_by(&cluster, mp, &left.addr, since);
+                let is_old = |it: &String| members(left.kind).is_missing(cluster.reports, it);
+                let by_others = (!via.is_empty()).then(|| {
+                    let expelled_at = self.live.moves.expelled.get(&key_of(left)).copied();
+                    !via.iter().all(is_old)
+                        || leftover::may_be_member(
+                            left,
+                            known,
+                            expelled_at,
+                            (self.term, cluster.now),
+                        )
+                });
                 let by_leader = meta::allowed::is_member(&cluster, mp, &left.addr, since);
-                (mp.has_host(&left.addr), by_leader.or(can_expel.then_some(true)), can_expel)
+                (mp.has_host(&left.addr), by_leader.or(by_others), !via.is_empty())
             }),
         };
         let mv = state.moves.get(&(left.kind, left.partition));
@@ -364,13 +385,16 @@ impl Decisions<'_> {
     }
 
     fn known(&mut self, left: &Leftover) -> &mut leftover::Known {
-        self.live.moves.known(&(left.kind, left.partition, left.addr.clone()), self.moment.now)
+        self.live.moves.known(&key_of(left), self.moment.now)
     }
 
     /// Notes the answer to an expulsion. The next reports say whether the member was removed. By force,
     /// one host may agree and another one do it late.
     pub fn expelled(&mut self, left: &Leftover, force: bool, answer: &Answer) {
         Branch::LeftoverExpelled.reach();
+        if matches!(answer, Answer::Done(_)) {
+            self.live.moves.expelled.insert(key_of(left), self.moment.now);
+        }
         let now = Some(self.moment.now);
         let known = self.known(left);
         known.failed_at = now;
@@ -394,6 +418,10 @@ impl Decisions<'_> {
     pub fn reported(&mut self, kind: PartitionKind, id: PartitionId, addr: &str) {
         self.live.moves.reported((kind, id), addr);
     }
+}
+
+fn key_of(left: &Leftover) -> LeftoverKey {
+    (left.kind, left.partition, left.addr.clone())
 }
 
 /// A host whose replica may have failed since its last report, which an overloaded leader still goes by.

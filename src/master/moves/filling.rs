@@ -1,5 +1,6 @@
 //! Fills a new replica and verifies it.
 
+pub(crate) mod appends;
 pub(super) mod copy;
 pub mod extents;
 pub(crate) mod log_growth;

@@ -66,7 +66,10 @@ async fn set_flag(master: &Master, id: PartitionId, flag: bool) {
         let Some(dp) = moment.state.data_partitions.get(&id) else { return };
         // A flag that only the newer hosts have got must still be cleared there.
         let needed = if flag { REPAIRING_FLAG } else { SKIPS_ENTRIES };
-        if needed.require(&master.live().reports, &dp.hosts).is_err() {
+        let reports = master.reports();
+        if needed.require(&reports, &dp.hosts).is_err()
+            || dp.hosts.iter().all(|host| REPAIRING_FLAG.is_missing(&reports, host))
+        {
             return;
         }
         let leader = leader(&moment.view(&master.live().reports), &**dp);
@@ -84,6 +87,10 @@ async fn set_flag(master: &Master, id: PartitionId, flag: bool) {
 async fn ask(master: &Master, host: &str, id: PartitionId, flag: bool) -> Answer {
     if (Replicas { master, id }).refuse_appends() != flag {
         return Answer::Done(String::new());
+    }
+    // It does not know the request, but commits a marker, which carries the flag to the other hosts.
+    if REPAIRING_FLAG.is_missing(&master.live().reports, host) {
+        return Replicas { master, id }.remove_nobody(host, false).await;
     }
     let request =
         SetDataPartitionRepairingStatusRequest { partition_id: id, repairing_status: flag };

@@ -20,6 +20,7 @@ use crate::mutants::mutant;
 use crate::plan::capability::may_copy;
 use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::{Chooser, NewReplica, Site};
+use crate::plan::fence;
 use crate::plan::life::Life;
 use crate::plan::moves::attempts::Paused;
 use crate::plan::moves::gate::Forced;
@@ -181,7 +182,7 @@ impl Requests<'_> {
         }
         txn.expect_absent(&Key::Leftover(PartitionKind::Data, id, addr.to_owned()).to_string());
         let node = txn.data_node_by_addr(addr).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
-        let mv = Move {
+        let mut mv = Move {
             task: Task::Add,
             phase: Phase::Joining,
             to: node.peer(),
@@ -190,6 +191,7 @@ impl Requests<'_> {
             verifies_bytes,
             ..asked(&dp, actor, wall, term)
         };
+        fence::prepare(cluster, &mut mv, addr);
         txn.put(DataPartition { restore_replica: RestoreReplica::FORBIDDEN, ..(*dp).clone() });
         start(txn, mv).map(Some).map_err(|_| taken())
     }

@@ -1,5 +1,6 @@
 //! What a leader remembers of moves and leftovers between their steps.
 
+use super::filling::appends::Sources;
 use super::LeftoverKey;
 use crate::env::Mono;
 use crate::ids::{PartitionId, Term};
@@ -24,6 +25,8 @@ pub struct MoveTracker {
     pub(super) moves: BTreeMap<PartitionKey, MoveProgress>,
     pub(super) leftovers: BTreeMap<LeftoverKey, Known>,
     pub(super) leftover_waits: BTreeMap<LeftoverKey, Reason>,
+    /// When a raft group last confirmed that a leftover is no member.
+    pub(super) expelled: BTreeMap<LeftoverKey, Duration>,
     /// No waiting decommission found room: try again at this time, or when a move has changed.
     pub(super) full_until: Option<Duration>,
     /// Meta nodes that are being emptied by a request.
@@ -45,6 +48,7 @@ pub(super) struct MoveProgress {
     pub(super) memory: Memory,
     pub(super) attempt: Attempt,
     pub(super) priming: Priming,
+    pub(super) sources: Sources,
     /// The failures of the move after its last search for a target in vain.
     pub(super) lacked_target: Option<u32>,
     /// With its text, which the released [`MoveTracker::waits_for`] lends.
@@ -142,6 +146,9 @@ impl MoveTracker {
         }
         let phase = (mv.phase, mv.failures);
         if progress.phase != phase {
+            if progress.phase.1 != mv.failures || mv.phase == Phase::Waiting {
+                progress.sources = Sources::default();
+            }
             progress.attempt = Attempt::default();
             let fault = progress.memory.fault.take();
             (progress.phase, progress.memory) = (phase, Memory { fault, ..Memory::default() });

@@ -208,7 +208,9 @@ impl Planner<'_> {
             || meta.is_some_and(|it| is_time(it, cluster.wall_secs).is_err());
         let addr = |it: Replica| self.layout.nodes[it.node].addr;
         let hosts = part.replicas.iter().copied().map(addr);
-        let from = self.layout.faulty(part).map_or("", addr);
+        let only =
+            part.replicas.first().filter(|_| part.replicas.len() == 1 && duty != Duty::Replicas);
+        let from = self.layout.faulty(part).or(only.copied()).map_or("", addr);
         match meta {
             _ if may_copy_among(cluster, kind, hosts, from).is_err() => Err(Obstacle::Forbidden),
             Some(_) if cluster.state.settings.forbid_mp_decommission => Err(Obstacle::Forbidden),

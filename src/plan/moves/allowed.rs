@@ -7,6 +7,7 @@ use crate::cluster::Cluster;
 use crate::copies::is_complete;
 use crate::data_partition::{leader, life, live_hosts};
 use crate::eligibility::{Chooser, NewReplica, Site, LEFTOVER, MEDIUM, RELEASE};
+use crate::fence;
 use crate::life::Life;
 use crate::liveness::Liveness;
 use crate::model::{
@@ -62,11 +63,13 @@ pub fn may_come_back(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> b
 }
 
 /// The old replica of a move is of no use any more, and would cost the raft group its majority
-/// beside a silent new one: it is dead, or an operator forces a group that has no leader.
+/// beside a silent new one: it is dead, or an operator forces a group that has no leader. Or it keeps a file
+/// open for appends.
 pub(crate) fn leaves_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
     life(cluster, dp, &mv.from) == Life::Dead
         || (mv.raft_force
             && (leader(cluster, dp).is_none() || keeps_majority(cluster, dp) == Some(false)))
+        || fence::must_leave_first(cluster, dp, mv)
         || mutant!("the old replica leaves first")
 }
 

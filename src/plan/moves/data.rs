@@ -23,6 +23,7 @@ use super::{
 use crate::autopilot::Cause;
 use crate::capability::may_copy;
 use crate::copies::{is_complete, may_hold_only_version, renewal_secs};
+use crate::fence::{self, Fence, APPENDS_CONTINUE};
 use crate::life::Life;
 use crate::model::{DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
 use crate::mutants::mutant;
@@ -145,8 +146,13 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     if begin > 0 && mv.duty.is_none() {
         return wait_until(Reason::SortedByWeight, in_secs(begin));
     }
-    let between =
-        if from_is_gone { RETRY_LACKING_AFTER.as_secs() as i64 } else { RETRY_AFTER_SECS };
+    let between = if from_is_gone {
+        RETRY_LACKING_AFTER.as_secs() as i64
+    } else if mv.error == APPENDS_CONTINUE && fence::must_leave_first(cluster, dp, mv) {
+        BEGIN_AFTER_SECS
+    } else {
+        RETRY_AFTER_SECS
+    };
     let failed_at = attempts::failed_at(mv);
     let again = failed_at.map_or(0, |at| secs_left(at, between, cluster.wall_secs));
     if again > 0 {
@@ -254,6 +260,15 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Action {
     }
     if allowed::keeps_majority(&view.cluster, dp).is_none() {
         return wait(Reason::NewMasterLeader);
+    }
+    // If the old replica has left, it refuses the senders that do not know the fence yet.
+    if Fence::of(mv).is_on && view.has_source() && !mutant!("a fence takes effect at once") {
+        let renewal = renewal_secs(view.cluster.reports, view.cluster.now).unsigned_abs();
+        let left = Duration::from_secs(renewal).saturating_sub(view.lasted());
+        if !left.is_zero() {
+            let reason = Reason::ViewsLackFence { secs: left.as_secs() };
+            return wait_until(reason, view.cluster.now + left);
+        }
     }
     // Joining sets the repairing flag. Once that is cleared, appends would bypass the new replica.
     if let Some(until) = view.memory.may_reopen_until.filter(|until| view.cluster.now < *until) {

@@ -13,6 +13,7 @@ use crate::autopilot::{record_of, LastSizes};
 use crate::backups::{Retention, Undoable};
 use crate::cluster::Cluster;
 use crate::copies::{holds_only_right_version, may_hold_only_version};
+use crate::fence::Fence;
 use crate::life::Life;
 use crate::model::record::Extension;
 use crate::model::{DataPartition, Duty, Leftover, Move, Task};
@@ -44,6 +45,9 @@ pub struct Proof {
     pub may_have_more: bool,
     /// What the leaving replica has, and those that stay lack.
     pub objection: Option<String>,
+    /// The size of the largest old replica, if the move has a fence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source_bytes: Option<u64>,
 }
 
 impl Extension for Proof {
@@ -152,7 +156,8 @@ fn only_version(why: String) -> Refusal {
 fn check_move(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<(), Refusal> {
     let (state, from, proof) = (cluster.state, &mv.from, mv.extra.part::<Proof>());
     // Such a move has begun because the replica was dead.
-    let leaves_first = mv.task == Task::Replace && !mv.to.addr.is_empty();
+    let leaves_first =
+        mv.task == Task::Replace && !mv.to.addr.is_empty() && !Fence::of(mv).is_bypassed;
     let is_readable = life(cluster, dp, from) == Life::Live
         && !is_outside_group(cluster, dp, from)
         && !leaves_first

@@ -37,6 +37,11 @@ impl Known {
     pub fn new(now: Duration) -> Self {
         Self { since: now, confirmed: None, lost: None, failed_at: None }
     }
+
+    /// No late request can be executed from then on.
+    fn settled_at(&self) -> Duration {
+        self.lost.unwrap_or(self.since) + LATE_MAX
+    }
 }
 
 /// The situation in which a step is decided.
@@ -75,6 +80,23 @@ pub fn in_move(mv: Option<&Move>, addr: &str) -> bool {
     mv.is_some_and(|mv| mv.phase == Phase::Deleting && mv.from == addr)
 }
 
+/// Whether to treat the node as a raft member if the leader does not report them. Removing one that is none changes
+/// nothing. So it is removed at once, and again when no late request can have added it. `expelled_at`: when the
+/// leader last confirmed that.
+pub fn may_be_member(
+    leftover: &Leftover,
+    known: &Known,
+    expelled_at: Option<Duration>,
+    (term, now): (Term, Duration),
+) -> bool {
+    let over = known.settled_at();
+    !is_certain(leftover, known, term) && expelled_at.is_none_or(|at| at < over && over <= now)
+}
+
+fn is_certain(leftover: &Leftover, known: &Known, term: Term) -> bool {
+    leftover.term == term && !leftover.doubtful && known.lost.is_none()
+}
+
 /// The next step. A leftover of this term without lost requests is settled by the first
 /// confirmation. Any other needs one after [`LATE_MAX`], and a report that the raft group lacks it.
 pub fn next(leftover: &Leftover, known: &Known, at: &Now) -> Step {
@@ -93,7 +115,7 @@ pub fn step(
     // A replica that was down may still list a node that has left the cluster since.
     let may_be_listed = leftover.kind == PartitionKind::Data && leftover.doubtful;
     let reported_by = known.since + Duration::from_secs(REPORTED_WITHIN_SECS);
-    let over = known.lost.unwrap_or(known.since) + LATE_MAX;
+    let over = known.settled_at();
     match at.is_member {
         _ if at.registered => {}
         Some(true) if may_be_listed => {}
@@ -119,9 +141,8 @@ pub fn step(
             None => Err((Reason::NoLeader, None)),
         };
     }
-    let certain = leftover.term == at.term && !leftover.doubtful && known.lost.is_none();
     match known.confirmed {
-        Some(_) if certain => return Ok(Step::End),
+        Some(_) if is_certain(leftover, known, at.term) => return Ok(Step::End),
         Some(when) if when >= over && at.is_member.is_some() => return Ok(Step::End),
         Some(when) if when >= over => return Err((Reason::MembersUnknown, None)),
         Some(_) if at.now < over => return Err((Reason::LatePacket, Some(over))),

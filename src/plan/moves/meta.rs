@@ -212,7 +212,7 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Action {
     if is_relieved(mv) && lives(&mv.from) && !lives(&mv.to.addr) {
         // An earlier request to remove the old replica may have been executed, or may still be.
         let (to, since) = (&mv.to.addr, view.memory.since.unwrap_or_default());
-        match allowed::is_member(cluster, mp, &mv.from, since) {
+        match counts(view, mp, &mv.from, since) {
             Some(false) => {}
             Some(true) if view.is_settled() => {
                 let why = ApiError::internal(format!("New replica {to} is unavailable"));
@@ -376,7 +376,16 @@ fn retracting(view: &View<'_>, mp: &MetaPartition) -> Action {
 /// Whether the raft group has the new member. `None` as long as a late request can change that.
 fn is_member(view: &View<'_>, mp: &MetaPartition) -> Option<bool> {
     let asked = view.memory.asked_at.unwrap_or_default();
-    allowed::is_member(&view.cluster, mp, &view.mv.to.addr, asked).filter(|_| view.is_settled())
+    counts(view, mp, &view.mv.to.addr, asked).filter(|_| view.is_settled())
+}
+
+/// Is `addr` a raft member, by reports after `since`? An old leader lists no members. But a replica that was
+/// removed long ago has no leader, and so reports itself as unavailable.
+fn counts(view: &View<'_>, mp: &MetaPartition, addr: &str, since: Duration) -> Option<bool> {
+    match allowed::leader_without_members(&view.cluster, mp) {
+        Some(_) => view.is_settled().then(|| life(&view.cluster, mp, addr) == Life::Live),
+        None => allowed::is_member(&view.cluster, mp, addr, since),
+    }
 }
 
 /// An attempt failed and left nothing behind.

@@ -254,7 +254,8 @@ pub struct Memory {
 
 impl Memory {
     /// How long this leader has seen the move in its phase.
-    fn lasted(&self, now: Duration) -> Duration {
+    #[doc(hidden)]
+    pub fn lasted(&self, now: Duration) -> Duration {
         now.saturating_sub(self.since.unwrap_or(now))
     }
 

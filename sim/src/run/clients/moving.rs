@@ -3,7 +3,9 @@
 use crate::http::query;
 use crate::nodes::Kind;
 use crate::run::history::{Op, Way};
+use cfs_master::internal::plan::fence;
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// Partitions that leave a disk at a time: a run has few nodes.
 const OFF_A_DISK: &str = "2";
@@ -28,6 +30,13 @@ pub fn look(op: &Op) -> Option<String> {
     }
 }
 
+/// The hosts in a view, without a fence and its repetitions.
+fn nodes_of(hosts: &Value) -> Vec<&str> {
+    let mut seen = BTreeSet::from([fence::ADDRESS]);
+    let all = hosts.as_array().into_iter().flatten().filter_map(Value::as_str);
+    all.filter(|it| seen.insert(it)).collect()
+}
+
 /// The request itself, from the answer to [`look`]; `None` where there is nothing to move.
 pub fn target(op: &Op, answer: &[u8], nodes: &[(Kind, String)]) -> Option<String> {
     let answer: Value = serde_json::from_slice(answer).ok()?;
@@ -40,7 +49,7 @@ pub fn target(op: &Op, answer: &[u8], nodes: &[(Kind, String)]) -> Option<String
                 (data, "Members")
             };
             let has_more = |partition: &&Value| {
-                partition[hosts].as_array().map_or(0, Vec::len) as u64
+                nodes_of(&partition[hosts]).len() as u64
                     > partition["ReplicaNum"].as_u64().unwrap_or(META_REPLICAS)
             };
             let fit: Vec<&Value> = list
@@ -50,8 +59,7 @@ pub fn target(op: &Op, answer: &[u8], nodes: &[(Kind, String)]) -> Option<String
                 .collect();
             let partition = one_of(&fit, *number)?;
             let id = partition["PartitionID"].as_u64()?.to_string();
-            let hosts: Vec<&str> =
-                partition[hosts].as_array()?.iter().filter_map(Value::as_str).collect();
+            let hosts = nodes_of(&partition[hosts]);
             let free: Vec<&str> = nodes
                 .iter()
                 .filter(|(of, addr)| of == kind && !hosts.contains(&addr.as_str()))

@@ -5,6 +5,7 @@ use crate::checks::exemptions::Exemption;
 use crate::checks::{copies, Violation};
 use crate::nodes::{Fleet, Write};
 use crate::world::entropy::Stream;
+use cfs_master::internal::plan::fence;
 use cfs_master::model::{PartitionKey, PartitionKind, Phase};
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +24,10 @@ const IDLE_ONE_IN: u64 = 4;
 /// Overwrites continue through the verification of one move in so many. In the others they end with
 /// the copy: a partition has few pages, so they would soon repair what the copy has lost.
 const BUSY_ONE_IN: u64 = 3;
+/// One partition in so many has a [`Log`], with this pause and so many appends.
+const LOG_ONE_IN: u64 = 3;
+const APPEND_EVERY: Duration = Duration::from_secs(4);
+const LOG_PAGES: u64 = 60;
 
 struct Followed {
     /// The hosts as the client knows them, and since when.
@@ -32,6 +37,25 @@ struct Followed {
     moved_at: Duration,
     /// Replicas that a scrub has condemned, which may leave before their replacement is complete.
     condemned: BTreeSet<String>,
+    log: Option<Log>,
+}
+
+/// A file on old nodes that gets appends all the time. It keeps its hosts until one fails.
+struct Log {
+    hosts: Vec<String>,
+    appends_at: Duration,
+    /// 0: it is closed.
+    pages_left: u64,
+}
+
+impl Log {
+    fn append(&mut self, fleet: &Fleet, id: u64, now: Duration) {
+        if self.pages_left > 0 && now >= self.appends_at {
+            self.appends_at = now + APPEND_EVERY;
+            self.pages_left =
+                if fleet.append_to_log(id, &self.hosts) { self.pages_left - 1 } else { 0 };
+        }
+    }
 }
 
 pub struct Writer {
@@ -67,8 +91,15 @@ impl Writer {
             if self.followed.len() < FOLLOWED_MAX || self.followed.contains_key(key) {
                 let first = || {
                     let counted = copies::counted(state, *key);
+                    let has_log = key.0 == PartitionKind::Data
+                        && self.appends
+                        && key.1 .0 % LOG_ONE_IN == 0
+                        && counted.iter().all(|host| fleet.is_old(host));
+                    let log =
+                        || Log { hosts: counted.clone(), appends_at: now, pages_left: LOG_PAGES };
                     Followed {
                         view: (counted.clone(), now),
+                        log: has_log.then(log),
                         counted,
                         moved_at: now,
                         condemned: BTreeSet::new(),
@@ -84,16 +115,21 @@ impl Writer {
                     .extend(it.counted.iter().filter(|host| damage.condemns(host)).cloned());
             }
             if let Some(mv) = mv.filter(|mv| is_calm && it.counted.contains(&mv.from)) {
-                Exemption::Condemned.excuses(
-                    copies::old_one_stays(mv, &counted),
-                    it.condemned.contains(&mv.from),
-                )?;
+                let stays = copies::old_one_stays(mv, &counted);
+                let closes_log = it.log.is_some() && counted.len() >= 2;
+                let stays = Exemption::OpenFile.excuses(stays, closes_log);
+                Exemption::Condemned.excuses(stays, it.condemned.contains(&mv.from))?;
             }
             if now >= it.view.1 + VIEW_KEPT_FOR {
-                it.view = (counted.clone(), now);
+                let dp = state.data_partitions.get(id).filter(|_| *kind == PartitionKind::Data);
+                it.view = match dp.is_some_and(|dp| fence::is_fenced(state, dp)) {
+                    true => (fence::around(&counted).to_vec(), now),
+                    false => (counted.clone(), now),
+                };
             }
             let verifying = mv.filter(|it| it.phase == Phase::Verifying);
             if *kind == PartitionKind::Data {
+                it.log.iter_mut().for_each(|log| log.append(fleet, id.0, now));
                 let write = match self.stream.below(20) {
                     0 if self.appends => Write::Append,
                     1 if self.appends => Write::Delete,

@@ -5,6 +5,7 @@ use super::addresses;
 use super::conditions::Condition;
 use super::installed::Installed;
 use super::machines;
+use super::releases;
 use super::verifiers::{self, Mood};
 use crate::checks::Sample;
 use crate::nodes::Lost;
@@ -129,7 +130,9 @@ impl Cluster {
         }
         // A third of the runs are halfway through an upgrade to CubeFS 3.6.
         let mut upgrades = world.stream(&["upgrades"]);
-        if upgrades.chance(333) {
+        if options.has(Condition::OldNodes) {
+            releases::mix(&fleet, &mut upgrades);
+        } else if upgrades.chance(333) {
             fleet
                 .addrs()
                 .iter()

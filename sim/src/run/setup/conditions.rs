@@ -28,7 +28,12 @@ pub enum Condition {
     BusyBackup,
     /// A Go master still leads the cluster for a while after an import.
     GoLeader,
+    /// Storage nodes have any release from v3.4.0 on.
+    OldNodes,
 }
+
+/// Seeds whose last three digits are at least this have [`Condition::OldNodes`].
+const OLD_NODES_FROM: u64 = 880;
 
 /// Draws them.
 pub(super) fn add(mut options: Options) -> Options {
@@ -41,6 +46,11 @@ pub(super) fn add(mut options: Options) -> Options {
             of_group(&mut options, stream);
         }
         (Profile::Moves | Profile::Operations | Profile::Bytes, _) => {}
+    }
+    // Adoption needs the members of meta partitions, and the other two profiles have no cluster.
+    let has_cluster = !matches!(options.profile, Profile::Raft | Profile::Moves);
+    if options.seed % 1_000 >= OLD_NODES_FROM && has_cluster && options.disaster.is_none() {
+        options.conditions.push(Condition::OldNodes);
     }
     options
 }

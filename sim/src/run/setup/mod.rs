@@ -23,6 +23,7 @@ pub mod options;
 pub(super) mod parts;
 #[cfg(madsim)]
 pub(super) mod released;
+mod releases;
 pub mod scenario;
 pub mod seed;
 pub mod shrink;

@@ -11,6 +11,7 @@ use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::record::Extension;
 use crate::model::{Damage, DataPartition, Finding, FindingKind, Key};
+use crate::plan::fence::{self, Fence};
 use crate::wire::reply::ApiError;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -94,6 +95,7 @@ async fn store(
         Branch::DamageFound.reach();
     }
     let key = Key::Damage(id).to_string();
+    let needs_fence = fence::is_needed(&master.reports(), &examined.hosts);
     let committed = master.commit("scrub", |state, txn| {
         let is_moving = by != By::Move && changes_members(state, id);
         let dp = txn.data_partition(id).filter(|dp| dp.peers == examined.peers && !is_moving);
@@ -104,6 +106,9 @@ async fn store(
         let was_proven = is_proven(&damage);
         damage.findings.iter_mut().for_each(|it| it.certain &= was_proven);
         damage.extra.set_part(&Proven(true));
+        if needs_fence {
+            Fence::turn_on(&mut damage.extra);
+        }
         // A proof is not undone by a later look that has less evidence.
         let is_replaced = |old: &Finding| {
             found.iter().filter(|it| (it.extent, it.kind) == (old.extent, old.kind)).any(|it| {

@@ -8,7 +8,7 @@ use crate::master::loading::load_meta_replica;
 use crate::master::Master;
 use crate::model::{MetaPartition, PartitionKind, ScrubRun};
 use crate::nodes::meta_dump::{Item, Replica, Row, DUMPS, REPLICATED};
-use crate::plan::capability::RAFT_STATUS;
+use crate::plan::capability::COMMIT_INDEX;
 use crate::plan::meta_scrub::{are_level, counts_differ, difference, next_partition, MetaScrubs};
 use crate::plan::reading::Reading;
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
@@ -92,7 +92,7 @@ impl Examiner<'_> {
         if let Some(host) = self.mp.hosts.iter().find(is_down) {
             return Err(format!("the replica on {host} is down"));
         }
-        RAFT_STATUS
+        COMMIT_INDEX
             .require(&master.live().reports, &self.mp.hosts)
             .map_err(|why| why.to_string())?;
         let loads = self.mp.hosts.iter().map(|host| load_meta_replica(master, id, host));
@@ -121,9 +121,7 @@ impl Examiner<'_> {
     async fn catch_up(self) -> Result<(), String> {
         let highest = self.load().await?.iter().map(|it| it.apply_id).max();
         for _ in 0..LOOKS {
-            let has_it = |it: &Loaded| {
-                Some(it.apply_id) >= highest && !it.raft_info.raft_status.restoring_snapshot
-            };
+            let has_it = |it: &Loaded| Some(it.apply_id) >= highest && !it.is_storing_snapshot();
             if self.load().await?.iter().all(has_it) {
                 return Ok(());
             }

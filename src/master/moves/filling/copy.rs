@@ -2,11 +2,12 @@
 //!
 //! The step keeps nothing but what the replica holds, so the next leader goes on where it stopped.
 
-use super::prime::FIRST_JOINING;
+use super::prime::{FIRST_JOINING, RAFT_STARTS_AFTER};
 use super::reservation::missed_overwrites;
 use super::target::Target;
 use crate::model::Baseline;
 use crate::mutants::mutant;
+use crate::plan::capability::DIRECTED_START;
 use crate::plan::moves::{Answer, Reached};
 use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
@@ -25,6 +26,8 @@ const STUCK_PAUSE: Duration = Duration::from_secs(5);
 /// A slow copy is looked at this often, and has ended if it has not grown for the second time.
 const GROWTH_INTERVAL: Duration = Duration::from_secs(2);
 const STOPPED_AFTER: Duration = Duration::from_secs(30);
+/// A node's check whether it may start raft is two requests to the first host.
+const CHECK_ENDS_WITHIN: Duration = Duration::from_secs(2);
 
 pub(crate) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
     let env = &target.master.env;
@@ -171,6 +174,9 @@ async fn reopen_tiny_extents(
 /// still in flight, and could land on top of a replayed overwrite. Returns the baseline, unless raft has
 /// run meanwhile.
 async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, ApiError> {
+    if target.lacks(DIRECTED_START) {
+        return let_raft_start(target).await.map(|()| None);
+    }
     let before = target.applied().await?;
     target.confirm_leadership().await?;
     if let Answer::No(why) | Answer::Unknown(why) =
@@ -192,6 +198,18 @@ async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, ApiError> {
     baseline.replays |= has_all && lacks_overwrites;
     let holds = has_all || !lacks_overwrites || (is_alone && target.applied().await? == 0);
     Ok(holds.then_some(baseline))
+}
+
+/// An older node starts raft at its next check of the sizes, whatever it is told. A check that is in flight
+/// during the reload would start raft on the closed replica, so the checks are paused first.
+async fn let_raft_start(target: Target<'_>) -> Result<(), ApiError> {
+    let env = &target.master.env;
+    target.pause(true).await?;
+    env.sleep(CHECK_ENDS_WITHIN).await;
+    target.reload(false).await?;
+    target.pause(false).await?;
+    env.sleep(RAFT_STARTS_AFTER + CHECK_ENDS_WITHIN).await;
+    Ok(())
 }
 
 #[cfg(test)]

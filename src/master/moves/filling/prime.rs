@@ -7,9 +7,10 @@
 use super::extents::NORMAL;
 use super::reservation;
 use super::target::Target;
-use crate::model::Baseline;
+use crate::model::{Baseline, PartitionStatus};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
+use crate::plan::capability::DIRECTED_START;
 use crate::plan::copies::known_for_secs;
 use crate::plan::moves::Reached;
 use crate::plan::waits::Reason;
@@ -29,11 +30,12 @@ const ENTRIES_RETAINED: u64 = 10;
 /// entry.
 pub(super) const FIRST_JOINING: u64 = 2;
 /// A new replica that is its own first host starts raft after this time.
-const RAFT_STARTS_AFTER: Duration = Duration::from_secs(5);
+pub(super) const RAFT_STARTS_AFTER: Duration = Duration::from_secs(5);
 /// The snapshot arrives within this time, and once more for each failed attempt. If it is not seen,
 /// the verification compares more.
 const SNAPSHOT_WITHIN: Duration = Duration::from_millis(2_500);
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
+const END_OF_FILE: &str = "EOF";
 /// The lock that refuses writes.
 const LOCKED_FOR_DELETION: u8 = 2;
 
@@ -53,7 +55,7 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
     if needs_snapshot {
         take_snapshot(target).await?;
     }
-    if is_ordinary(target).await {
+    if is_ordinary(target).await? {
         return Ok(Reached::RaftRuns);
     }
     let (_, joined) = replicas.applied_range(from).await?;
@@ -86,6 +88,8 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
                     return Ok(Reached::Flawed(ApiError::internal(why)));
                 }
                 Err(CallError::Refused { code: ResultCode::DP_REPAIR_ERR, .. }) => {}
+                Err(CallError::Refused { message, .. })
+                    if message.ends_with(END_OF_FILE) && target.lacks(DIRECTED_START) => {}
                 _ => is_empty = false,
             }
         }
@@ -149,6 +153,11 @@ async fn take_snapshot(target: Target<'_>) -> Result<(), ApiError> {
 /// Only the next applied entry shows that a snapshot has arrived, and a marker would end the repair. An
 /// overwrite of no bytes in no extent changes only the applied index. All hosts but the raft leader refuse it.
 async fn append_empty_entry(target: Target<'_>) {
+    // An older node treats it as a write, and stops its raft if that fails.
+    let hosts = target.from.iter().chain([&target.mv.to.addr]);
+    if DIRECTED_START.require(&target.master.reports(), hosts).is_err() {
+        return;
+    }
     let mut request = Packet::request(Opcode::RANDOM_WRITE, 0, target.mv.partition, Bytes::new());
     // A cluster can forbid writes without this flag.
     request.header.extent_type = NORMAL | FLAG_PROTO_VERSION;
@@ -157,6 +166,14 @@ async fn append_empty_entry(target: Target<'_>) {
 
 /// A replica that has applied a change of members no longer counts as under repair, and runs raft
 /// whatever it is told. Only one under repair has an answer of its own for a read beyond the end.
-async fn is_ordinary(target: Target<'_>) -> bool {
-    target.read_error().await.is_some_and(|it| it.ends_with("EOF"))
+/// On an older node, only its reported status shows that.
+async fn is_ordinary(target: Target<'_>) -> Result<bool, ApiError> {
+    if !target.lacks(DIRECTED_START) {
+        return Ok(target.read_error().await.is_some_and(|it| it.ends_with(END_OF_FILE)));
+    }
+    target.report_now().await?;
+    let reports = target.master.reports();
+    let replica =
+        reports.data_partition(target.mv.partition).and_then(|it| it.replica(target.addr()));
+    Ok(replica.is_some_and(|it| it.status != PartitionStatus::RECOVERING))
 }

@@ -12,6 +12,7 @@ use super::verify_bytes::PIECE_BYTES;
 use crate::features::hooks;
 use crate::master::compare::{compare, Holes, Span, Use};
 use crate::master::replica::on;
+use crate::model::Phase;
 use crate::mutants::mutant;
 use crate::plan::moves::gate::{is_failing, Proof};
 use crate::plan::moves::settling::is_deferred;
@@ -230,7 +231,7 @@ impl<'a> Survey<'a> {
                 hosts: &self.hosts,
                 listings: &self.listings,
                 extents,
-                new: Some(&mv.to.addr).filter(|it| !it.is_empty()),
+                new: Some(&mv.to.addr).filter(|it| !it.is_empty() && mv.phase != Phase::Leaving),
                 leaving: self.leaving().map(|_| &mv.from),
             };
             let Ruling { bytes_read, objection, assumes_deletion } =

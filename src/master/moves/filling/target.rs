@@ -4,12 +4,14 @@ use super::extents::{bytes_up_to, extents};
 use crate::go;
 use crate::marks::Branch;
 use crate::master::cleanup::still_leads;
+use crate::master::fresh::report_now;
 use crate::master::moves::tracker::Attempt;
 use crate::master::replica::{on, Replicas};
 use crate::master::Master;
-use crate::model::Move;
+use crate::model::{Move, PartitionKind};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
+use crate::plan::capability::Capability;
 use crate::plan::compare::wanted;
 use crate::plan::copies::is_condemned;
 use crate::plan::moves::DISK_HAS_FAILED;
@@ -52,6 +54,22 @@ impl<'a> Target<'a> {
     /// When its node's process started, as last reported.
     pub fn started(&self) -> i64 {
         self.master.live().reports.data_node(self.addr()).map_or(0, |node| node.start_time)
+    }
+
+    /// Its node is too old for this.
+    pub(super) fn lacks(&self, capability: Capability) -> bool {
+        capability.is_missing(&self.master.live().reports, self.addr())
+    }
+
+    /// Fetches a report of its node. The last one can be older than a restart or a reload.
+    pub(super) async fn report_now(&self) -> Result<(), ApiError> {
+        let node = (PartitionKind::Data, self.addr().to_owned());
+        match report_now(self.master, [node].into()).await.pop_first() {
+            Some(((_, addr), why)) => {
+                Err(ApiError::internal(format!("{addr} does not report: {why}")))
+            }
+            None => Ok(()),
+        }
     }
 
     /// All old hosts are up.

@@ -1,17 +1,17 @@
 //! Proves that a new data replica is complete, by the cheapest evidence that is sound, and waits until
 //! it is on disk.
 
-use super::survivors;
 use super::target::Target;
 use super::untouched::untouched;
 use super::verify_bytes::first_difference;
+use super::{appends, survivors};
 use crate::env::Mono;
 use crate::master::compare::Difference;
-use crate::master::fresh::report_now;
-use crate::model::{Baseline, Duty, Evidence, Move, PartitionKind, Record, Task};
+use crate::model::{Baseline, Duty, Evidence, Move, Record, Task};
 use crate::mutants::mutant;
 use crate::plan::backups::has_room;
 use crate::plan::compare::contested;
+use crate::plan::fence::Fence;
 use crate::plan::moves::gate::Proof;
 use crate::plan::moves::settling::{Settling, ON_DISK_AFTER, ON_SLOW_DISK_AFTER};
 use crate::plan::moves::Reached;
@@ -25,6 +25,10 @@ const RESTART_POLL_INTERVAL: Duration = Duration::from_secs(10);
 const LISTS_VALID_FOR: Duration = Duration::from_secs(5);
 
 pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
+    appends::guard(target, Box::pin(prove_and_wait(target))).await
+}
+
+async fn prove_and_wait(target: Target<'_>) -> Result<Reached, ApiError> {
     let to = target.addr();
     let settling: Settling = target.mv.extra.part();
     // A leader of an earlier release has compared the copy with its source alone.
@@ -101,8 +105,9 @@ fn begin_flush(target: Target<'_>) -> Mono {
 pub(super) async fn store(
     target: Target<'_>,
     settling: Settling,
-    proof: Proof,
+    mut proof: Proof,
 ) -> Result<Reached, ApiError> {
+    appends::complete(target, &mut proof);
     let stored = target.master.commit_record(&target.mv.actor, |txn| {
         let now = txn.read::<Move>(&target.mv.key()).filter(|now| **now == *target.mv)?;
         let mut mv = Move::clone(&now);
@@ -198,11 +203,15 @@ async fn prove(target: Target<'_>) -> Result<Result<(Evidence, Proof), String>, 
     Ok(Ok((evidence, proof)))
 }
 
-/// Only all bytes can prove the copy.
+/// Only all bytes can prove the copy. Behind a fence, appends and the replica's own start of raft can have
+/// overlapped with it.
 fn is_doubted(target: Target<'_>) -> bool {
     let (state, id) = (target.master.state(), target.mv.partition);
 
-    target.mv.verifies_bytes || !target.has_all_hosts() || state.damage.contains_key(&id)
+    target.mv.verifies_bytes
+        || Fence::of(target.mv).is_on
+        || !target.has_all_hosts()
+        || state.damage.contains_key(&id)
 }
 
 /// By the start times of its process. A machine that lost power may have lost copied bytes.
@@ -214,13 +223,9 @@ async fn may_have_restarted(target: Target<'_>, baseline: &Baseline) -> bool {
     has_restarted(baseline.target_started, started_now(target).await.unwrap_or(i64::MAX))
 }
 
-/// When its node's process started. The last report can be older than a restart.
+/// When its node's process started.
 async fn started_now(target: Target<'_>) -> Result<i64, ApiError> {
-    let node = (PartitionKind::Data, target.addr().to_owned());
-    match report_now(target.master, [node].into()).await.pop_first() {
-        Some(((_, addr), why)) => Err(ApiError::internal(format!("{addr} does not report: {why}"))),
-        None => Ok(target.started()),
-    }
+    target.report_now().await.map(|()| target.started())
 }
 
 /// What is wrong with the sizes of its extents.

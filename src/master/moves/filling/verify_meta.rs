@@ -29,12 +29,11 @@ pub(crate) async fn verify(
     let wanted = old().await?.iter().map(|it| it.apply_id).fold(1, u64::max);
     let mut waits = 0;
     while !mutant!("an empty meta replica counts as complete") {
-        let Loaded { apply_id, raft_info, .. } = load(master, mv.partition, to).await?;
-        // A node shows a snapshot's index and counts before it has stored them. Its raft status does not.
-        let (raft, is_trusted) =
-            (raft_info.raft_status, mutant!("a meta snapshot is stored at once"));
-        let is_storing = raft.restoring_snapshot && !is_trusted;
-        let applied = if is_trusted { apply_id } else { apply_id.min(raft.applied) };
+        let new = load(master, mv.partition, to).await?;
+        let is_trusted = mutant!("a meta snapshot is stored at once");
+        let is_storing = new.is_storing_snapshot() && !is_trusted;
+        let raft = new.raft_status().filter(|_| !is_trusted);
+        let applied = raft.map_or(new.apply_id, |it| new.apply_id.min(it.applied));
         waits += 1;
         if applied >= wanted && !is_storing {
             break;

@@ -7,6 +7,7 @@ use super::View;
 use crate::broken::is_broken;
 use crate::capability::may_copy;
 use crate::copies::is_complete;
+use crate::fence::{self, Fence};
 use crate::life::Life;
 use crate::model::{DataPartition, Ending, PartitionKind, PartitionStatus, Phase};
 use crate::moves::attempts::Paused;
@@ -112,6 +113,14 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
     }
     if let Err(why) = may_copy(cluster, dp, "") {
         return view.beside_old_node(why);
+    }
+    // A Go master has begun the move, or a node was downgraded. The next attempt has a fence.
+    if fence::is_needed(cluster.reports, from.iter().chain([&mv.to.addr])) && !Fence::of(mv).is_on {
+        let why = "appends may have bypassed the copy, because a node is older than v3.5.2";
+        return match from.len() == all {
+            true => give_up(why.into()),
+            false => wait(Reason::OldNode { why: format!("{why}, and a host is down") }),
+        };
     }
     // A node need not report its disk after one error, and no retry can succeed.
     let is_hopeless = |why: &String| why.ends_with(DISK_HAS_FAILED);

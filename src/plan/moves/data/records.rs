@@ -1,5 +1,6 @@
 //! What each step of a move changes in its record and in that of the data partition.
 
+use crate::fence::{Fence, APPENDS_CONTINUE};
 use crate::model::{
     DataPartition, Duty, Ending, Leftover, Move, Phase, ReplicaDisk, Task, Transfer,
 };
@@ -127,7 +128,8 @@ fn step(
             mv.doubtful |= *doubtful;
             roll_back(mv)
         }
-        MoveChange::Reject { .. } => {
+        MoveChange::Reject { why } => {
+            mv.extra.edit(|it: &mut Fence| it.is_bypassed |= why.msg == APPENDS_CONTINUE);
             mv.is_retried = true;
             roll_back(mv)
         }

@@ -1,5 +1,6 @@
 //! Whether a meta partition may lose or gain a replica.
 
+use crate::capability;
 use crate::cluster::Cluster;
 use crate::eligibility::{Chooser, NewReplica, Site, DRAINING, LEFTOVER, RELEASE};
 use crate::meta_partition::{leader, live_hosts};
@@ -28,15 +29,26 @@ pub fn is_member(
     counts_since(cluster.reports, mp, &leader(cluster, mp)?, addr, since)
 }
 
+/// The raft leader, if it is too old to report its members.
+pub fn leader_without_members(cluster: &Cluster<'_>, mp: &MetaPartition) -> Option<String> {
+    let is_old =
+        |it: &String| capability::members(PartitionKind::Meta).is_missing(cluster.reports, it);
+    leader(cluster, mp).map(|it| it.to_string()).filter(is_old)
+}
+
 /// The hosts to ask to remove the raft member `addr`, which is no host: the leader. If no host leads, that
-/// member may, and the hosts that have counted it after `since` forward the request to it.
+/// member may, and the hosts that have counted it after `since` forward the request to it. Hosts that are too
+/// old to report their members may count it.
 pub fn expelled_by(
     cluster: &Cluster<'_>,
     mp: &MetaPartition,
     addr: &str,
     since: Duration,
 ) -> Vec<String> {
-    let counts = |host: &&str| counts_since(cluster.reports, mp, host, addr, since) == Some(true);
+    let counts = |host: &&str| {
+        capability::members(PartitionKind::Meta).is_missing(cluster.reports, host)
+            || counts_since(cluster.reports, mp, host, addr, since) == Some(true)
+    };
     let (leader, live) = (leader(cluster, mp), live_hosts(cluster, mp));
     // Beside a dead host its vote may be needed.
     let mut lists = live.iter().filter_map(|host| members(cluster.reports, mp, host));

@@ -162,7 +162,8 @@ pub(super) fn beyond_memory(cluster: &Cluster<'_>) -> Option<Symptom> {
 }
 
 pub(super) fn too_old(cluster: &Cluster<'_>) -> Option<Symptom> {
-    Cases::of(cluster.reports.old_nodes().iter().map(capability::describe)).problem(
+    let old = cluster.reports.old_nodes().iter().filter(|(_, it)| MOVES.is_missing_in(**it));
+    Cases::of(old.map(capability::describe)).problem(
         "NODE_VERSION",
         Severity::Warning,
         "storage nodes that are too old, so their partitions cannot be healed or drained",

@@ -8,15 +8,15 @@ use crate::master::compare::{crc_of, Difference};
 use crate::master::fresh::report_now;
 use crate::model::{Finding, PartitionKind};
 use crate::mutants::mutant;
-use crate::plan::capability::REPAIRING_FLAG;
+use crate::plan::capability::MOVES;
 use crate::plan::origins::Origins;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 
 impl Examiner<'_> {
-    /// A condemned replica is hidden from clients, so every host has to refuse their appends.
+    /// A condemned replica is hidden from clients, and its partition takes no appends until it is replaced.
     fn may_condemn(&self) -> bool {
-        REPAIRING_FLAG.require(&self.replicas.master.live().reports, &self.dp.hosts).is_ok()
+        MOVES.require(&self.replicas.master.live().reports, &self.dp.hosts).is_ok()
     }
 
     pub async fn judge(

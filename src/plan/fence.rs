@@ -1,0 +1,118 @@
+//! Stops appends and deletions on data nodes that have no repairing flag.
+//!
+//! Both bypass raft: the first host forwards them to the hosts that their sender lists, in order, and then
+//! executes them. If it cannot connect to the first of those, it fails the request before any replica has
+//! changed. So the view of a fenced partition has an unreachable address in second place.
+//!
+//! A client keeps the hosts of an open file until an append fails, so no view stops that file. Only the
+//! deletion of one of those replicas does.
+
+use crate::capability::REPAIRING_FLAG;
+use crate::cluster::Cluster;
+use crate::copies::hides_replica;
+use crate::model::record::Extension;
+use crate::model::{DataPartition, Extra, InternedList, Move, PartitionKind, Phase};
+use crate::moves::allowed::is_healthy;
+use crate::mutants::mutant;
+use crate::reports::arrivals::CLIENTS_KNOW_AFTER;
+use crate::reports::Reports;
+use crate::state::State;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// Linux refuses a TCP connection to the broadcast address at once, without sending a packet.
+pub const ADDRESS: &str = "255.255.255.255:1";
+
+/// Clients know the fence by then. Meta nodes, which only delete, need longer.
+pub const CLIENTS_STOP_AFTER: Duration = CLIENTS_KNOW_AFTER;
+
+/// Why an attempt fails beside an open file.
+pub const APPENDS_CONTINUE: &str =
+    "a client keeps appending to an open file, which nodes older than v3.5.2 cannot refuse";
+
+/// Part of a data move, or of the findings of a partition. It outlasts an upgrade of the nodes, which would
+/// not set their flag.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Fence {
+    pub is_on: bool,
+    /// An attempt of the move has failed with [`APPENDS_CONTINUE`].
+    pub is_bypassed: bool,
+}
+
+impl Extension for Fence {
+    const NAME: &'static str = "fence";
+}
+
+impl Fence {
+    pub fn of(mv: &Move) -> Self {
+        mv.extra.part()
+    }
+
+    pub fn turn_on(extra: &mut Extra) {
+        extra.edit(|it: &mut Self| it.is_on = true);
+    }
+}
+
+/// One of these nodes has no repairing flag.
+pub fn is_needed(reports: &Reports, nodes: impl IntoIterator<Item = impl AsRef<str>>) -> bool {
+    nodes.into_iter().any(|it| REPAIRING_FLAG.is_missing(reports, it.as_ref()))
+}
+
+/// Gives a move that is about to add a replica on `to` a fence, if it needs one.
+pub fn prepare(cluster: &Cluster<'_>, mv: &mut Move, to: &str) {
+    let dp = cluster.state.data_partitions.get(&mv.partition);
+    let Some(dp) = dp.filter(|_| mv.kind == PartitionKind::Data && !mv.restores()) else { return };
+    if is_needed(cluster.reports, dp.hosts.iter().map(String::as_str).chain([to])) {
+        Fence::turn_on(&mut mv.extra);
+    }
+}
+
+/// The partition gains or hides a replica on such nodes.
+pub fn is_fenced(state: &State, dp: &DataPartition) -> bool {
+    let id = dp.partition_id;
+    // Hosts that lack the old replica must not reach a client between two attempts: nothing would stop a file
+    // that it opens with them.
+    let is_gaining =
+        |mv: &Move| (mv.phase != Phase::Waiting || !dp.has_host(&mv.from)) && Fence::of(mv).is_on;
+    let is_hiding = |extra: &Extra| hides_replica(state, dp) && extra.part::<Fence>().is_on;
+    (state.moves.get(&(PartitionKind::Data, id)).is_some_and(|mv| is_gaining(mv))
+        || state.damage.get(&id).is_some_and(|damage| is_hiding(&damage.extra)))
+        && !mutant!("old nodes refuse appends")
+}
+
+/// The list for clients. Without a raft leader they read only if a majority of the list responds, so each
+/// host is in it twice: the fence then never decides that.
+pub fn around(hosts: &[String]) -> InternedList<String> {
+    let mut list = [hosts, hosts].concat();
+    list.insert(list.len().min(1), ADDRESS.to_owned());
+    list.into()
+}
+
+/// The old replica has to leave before its replacement is added, because only that closes the open file. Two
+/// healthy replicas stay. No duty is urgent enough for that.
+pub fn must_leave_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
+    Fence::of(mv).is_bypassed
+        && mv.duty.is_none()
+        && !dp.has_special_replica_num()
+        && dp.hosts.len() >= usize::from(dp.replica_num)
+        && dp.hosts.iter().all(|host| is_healthy(cluster, dp, host))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_follower_is_unreachable_and_the_same_hosts_are_a_majority() {
+        for count in 1..=5 {
+            let hosts = Vec::from_iter((0..count).map(|n| n.to_string()));
+            let list = around(&hosts).to_vec();
+            assert_eq!(list[..2], ["0", ADDRESS]);
+            for up in 0..=count {
+                let responses = list.iter().filter(|it| hosts[..up].contains(it)).count();
+                assert_eq!(responses > list.len() / 2, up > count / 2, "{up} of {count}");
+            }
+        }
+    }
+}
