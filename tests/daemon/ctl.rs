@@ -1,6 +1,6 @@
 //! A day's work with `cfs-master ctl`, on the cluster of `cfs-master dev`.
 
-use crate::ask::{leader, started};
+use crate::ask::{get, leader, started, until, READY_WITHIN};
 use crate::masters::{nets, Masters};
 use crate::signal::signal;
 use serde_json::{json, Map, Value};
@@ -292,6 +292,12 @@ async fn a_lone_master_says_what_a_quorum_needs() {
     let mut masters = started(Masters::new(233, 3, Map::new()).unwrap()).await;
     let ctl = |line| run(("CFS_MASTER_ADDR", "127.0.233.1,127.0.233.2,127.0.233.3"), line);
     ctl("master list --wait");
+    // A follower fetches the leader's events beside the raft log.
+    let knows_election = || async {
+        let events = get(&masters.addr(3), "/status/ownEvents").await;
+        events["data"].to_string().contains("election").then_some(())
+    };
+    until(READY_WITHIN, || "master 3 knows of the election".into(), knows_election).await;
     signal(&masters.running[&1], "STOP");
     masters.kill(2).await;
     for line in ["status", "health", "master list"] {
@@ -311,9 +317,12 @@ async fn events_survive_a_stop_of_all_masters() {
         tokio::time::sleep(std::time::Duration::from_millis(200)).await;
     }
     let before = elections();
+    assert!(before.contains("leads in term"), "{before}");
     masters.kill(1).await;
     let _masters = started(masters).await;
-    assert!(before.contains("leads in term") && elections().starts_with(&before), "{before}");
+    // A master may serve before it has loaded the file.
+    let are_back = || async { elections().starts_with(&before).then_some(()) };
+    until(READY_WITHIN, || format!("{before} in {}", elections()), are_back).await;
 }
 
 #[test]
