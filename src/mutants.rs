@@ -102,6 +102,7 @@ pub const OF_TESTS: &[Mutant] = &[
     Mutant { name: "a guessed index is trusted", caught_by: "torn" },
     Mutant { name: "old nodes refuse appends", caught_by: "old_nodes" },
     Mutant { name: "a fence takes effect at once", caught_by: "old_nodes" },
+    Mutant { name: "no append follows a verification", caught_by: "old_nodes" },
     Mutant { name: "a fence stops an open file", caught_by: "old_nodes" },
     Mutant { name: "a follower waits for a frozen leader", caught_by: "forwarding" },
     Mutant { name: "a silent member stays when a host dies", caught_by: "data_moves" },

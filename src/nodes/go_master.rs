@@ -85,7 +85,7 @@ pub async fn read(
     if matches!(read, Read::NodeSets) && response.status() == StatusCode::NOT_FOUND {
         return Err(format!(
             "the master at {addr} is older than v3.4.0: upgrade the cluster through v3.4.0 and \
-             v3.5.0 to v3.5.2 or later first"
+             v3.5.0 first"
         ));
     }
     let replies = serde_json::Deserializer::from_slice(response.body()).into_iter();

@@ -30,6 +30,12 @@ const DATA_MEMBERS: Capability = since(Release::V3_4_0, "checking raft members")
 pub const SKIPS_ENTRIES: Capability = since(Release::V3_4_0, "resuming appends");
 /// A meta node responds to a request for an applied index.
 pub const META_PING: Capability = since(Release::V3_5_0, "measuring response times");
+/// A node understands the packets of v3.5 clients, and the storage class of an inode.
+const STORAGE_CLASSES: Capability = since(Release::V3_5_0, "joining replicas on newer nodes");
+/// A data node reports the space on each disk.
+pub const DISK_STATS: Capability = since(Release::V3_5_1, "reporting disks");
+/// A meta node responds to the question whether a raft group is complete.
+pub const GROUP_CHECK: Capability = since(Release::V3_5_1, "checking a raft group");
 /// A meta replica reports its raft members.
 const META_MEMBERS: Capability = since(Release::V3_5_2, "checking raft members");
 /// A data node reports its lost disks.
@@ -109,6 +115,33 @@ pub(crate) fn may_copy_among<'a>(
     MOVES.require(cluster.reports, &hosts)?;
     match kind == PartitionKind::Data && hosts == [from] {
         true => REPAIRING_FLAG.require(cluster.reports, hosts),
+        false => Ok(()),
+    }
+}
+
+/// May `to` get a replica of a partition with these hosts?
+///
+/// # Errors
+/// It is too old for moves, or for what newer nodes may store and serve already. Or it is newer, and would panic
+/// over the inodes of a v3.4.0 node, which have no storage class.
+pub(crate) fn may_join<'a>(
+    cluster: &Cluster<'_>,
+    (kind, to): (PartitionKind, &str),
+    mut hosts: impl Iterator<Item = &'a str>,
+) -> Result<(), ApiError> {
+    if cluster.reports.old_nodes().is_empty() {
+        return Ok(());
+    }
+    MOVES.require(cluster.reports, [to])?;
+    let is_old = |addr: &str| STORAGE_CLASSES.is_missing(cluster.reports, addr);
+    let has_old_host = hosts.any(is_old);
+    if !has_old_host {
+        return STORAGE_CLASSES.require(cluster.reports, [to]);
+    }
+    match kind == PartitionKind::Meta && !is_old(to) && !cluster.rules.legacy_media_type.is_valid() {
+        true => Err(ApiError::internal(
+            "a copy from a v3.4.0 meta node needs a media type: set legacyDataMediaType and dataMediaType first",
+        )),
         false => Ok(()),
     }
 }

@@ -12,7 +12,7 @@ mod tests;
 pub use case::{Chooser, Facts, NewReplica, Room, Site};
 pub use judge::{Case, Force, Overrides, Rule};
 
-use crate::capability::MOVES;
+use crate::capability::{may_join, MOVES};
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::liveness::Liveness;
 use crate::maintenance::is_in_maintenance;
@@ -233,13 +233,15 @@ pub(crate) static ZONE_CLOSED: Rule = Rule {
 };
 
 pub(crate) static RELEASE: Rule = Rule {
-    is_broken: |case| {
-        case.replica.chooser != Chooser::Creation
-            && MOVES.is_missing(case.cluster.reports, case.node.addr)
-    },
+    is_broken: |case| case.replica.chooser != Chooser::Creation && release_fits(case).is_err(),
     force: always,
-    text: |case| MOVES.refusal(case.node.addr),
+    text: |case| release_fits(case).err().unwrap_or_else(|| MOVES.refusal(case.node.addr)),
 };
+
+fn release_fits(case: &Case<'_>) -> Result<(), ApiError> {
+    let hosts = case.replica.staying.iter().chain(&case.replica.from).map(|it| it.addr);
+    may_join(case.cluster, (case.node.kind, case.node.addr), hosts)
+}
 
 pub(crate) static HOST: Rule = Rule {
     is_broken: |case| case.replica.staying.iter().any(|it| it.addr == case.node.addr),

@@ -9,9 +9,9 @@
 
 use crate::capability::REPAIRING_FLAG;
 use crate::cluster::Cluster;
-use crate::copies::hides_replica;
+use crate::copies::{hides_replica, VIEWS_RENEWED_SECS};
 use crate::model::record::Extension;
-use crate::model::{DataPartition, Extra, InternedList, Move, PartitionKind, Phase};
+use crate::model::{DataPartition, Extra, InternedList, Move, PartitionKind, Phase, Task};
 use crate::moves::allowed::is_healthy;
 use crate::mutants::mutant;
 use crate::reports::arrivals::CLIENTS_KNOW_AFTER;
@@ -22,9 +22,6 @@ use std::time::Duration;
 
 /// Linux refuses a TCP connection to the broadcast address at once, without sending a packet.
 pub const ADDRESS: &str = "255.255.255.255:1";
-
-/// Clients know the fence by then. Meta nodes, which only delete, need longer.
-pub const CLIENTS_STOP_AFTER: Duration = CLIENTS_KNOW_AFTER;
 
 /// Why an attempt fails beside an open file.
 pub const APPENDS_CONTINUE: &str =
@@ -72,9 +69,11 @@ pub fn prepare(cluster: &Cluster<'_>, mv: &mut Move, to: &str) {
 pub fn is_fenced(state: &State, dp: &DataPartition) -> bool {
     let id = dp.partition_id;
     // Hosts that lack the old replica must not reach a client between two attempts: nothing would stop a file
-    // that it opens with them.
-    let is_gaining =
-        |mv: &Move| (mv.phase != Phase::Waiting || !dp.has_host(&mv.from)) && Fence::of(mv).is_on;
+    // that it opens with them. A move that restarts without priming keeps its fence too, and need not wait again.
+    let is_gaining = |mv: &Move| {
+        (mv.phase != Phase::Waiting || !dp.has_host(&mv.from) || mv.transfer.skips_priming)
+            && Fence::of(mv).is_on
+    };
     let is_hiding = |extra: &Extra| hides_replica(state, dp) && extra.part::<Fence>().is_on;
     (state.moves.get(&(PartitionKind::Data, id)).is_some_and(|mv| is_gaining(mv))
         || state.damage.get(&id).is_some_and(|damage| is_hiding(&damage.extra)))
@@ -87,6 +86,38 @@ pub fn around(hosts: &[String]) -> InternedList<String> {
     let mut list = [hosts, hosts].concat();
     list.insert(list.len().min(1), ADDRESS.to_owned());
     list.into()
+}
+
+/// How much longer senders may not know the fence of a move, seconds.
+pub struct Unknown {
+    /// They append.
+    pub to_clients: u64,
+    /// They delete.
+    pub to_meta_nodes: u64,
+}
+
+/// How long the move waits for those senders before priming. Once the old replica has left, it refuses them.
+pub fn wait_secs(state: &State, mv: &Move) -> i64 {
+    let dp = state.data_partitions.get(&mv.partition);
+    let waits = mv.phase == Phase::Priming
+        && Fence::of(mv).is_on
+        && !mv.transfer.skips_priming
+        && (mv.task == Task::Add || dp.is_some_and(|dp| dp.has_host(&mv.from)))
+        && !mutant!("a fence takes effect at once");
+    VIEWS_RENEWED_SECS * i64::from(waits)
+}
+
+/// `lasted`: how long the move has been in its phase. An overload of the leader makes the wait longer.
+pub fn unknown_for(cluster: &Cluster<'_>, mv: &Move, lasted: Duration) -> Unknown {
+    let waits = wait_secs(cluster.state, mv) > 0;
+    let left = |secs: i64| {
+        let secs = cluster.reports.lag.reach_secs(secs, cluster.now).unsigned_abs();
+        secs.saturating_sub(lasted.as_secs()) * u64::from(waits)
+    };
+    Unknown {
+        to_clients: left(CLIENTS_KNOW_AFTER.as_secs() as i64),
+        to_meta_nodes: left(VIEWS_RENEWED_SECS),
+    }
 }
 
 /// The old replica has to leave before its replacement is added, because only that closes the open file. Two

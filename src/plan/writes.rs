@@ -7,6 +7,7 @@ use crate::autopilot::Kept;
 use crate::changed::postponement;
 use crate::cluster::Cluster;
 use crate::copies::{ended_within, pauses_appends, VIEWS_RENEWED_SECS};
+use crate::fence::Fence;
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{DataPartition, Duty, Move, PartitionKind, Phase, Volume};
 use crate::moves::precedence::is_stalled;
@@ -19,7 +20,7 @@ use crate::steering::is_avoided;
 use crate::volume::{is_writable_soon, Facts};
 use crate::waits::Reason;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// What is ready so soon after a volume's creation is in every client's first view.
@@ -129,6 +130,15 @@ impl Budgets {
             all.volumes.entry(dp.vol_id).or_default().partitions.insert(dp.partition_id);
         }
         let (short, long) = (aftermath_secs(cluster, false), aftermath_secs(cluster, true));
+        // After a failed attempt, clients still know the fence or have dropped the partition.
+        let was_fenced = |mv: &&Arc<Move>| {
+            mv.phase == Phase::Waiting
+                && mv.since.abs_diff(cluster.wall_secs) < short.unsigned_abs()
+                && Fence::of(mv).is_on
+        };
+        for mv in state.moves.values().filter(was_fenced) {
+            all.volumes.entry(mv.volume).or_default().partitions.insert(mv.partition);
+        }
         for past in ended_within(state, long, cluster.wall_secs) {
             let aftermath = if pauses_appends(past) { long } else { short };
             if past.last.phase != Phase::Waiting

@@ -306,7 +306,6 @@ impl State {
     ) -> Result<(), Refusal> {
         hosts.iter().try_for_each(|host| {
             self.node(host).filter(|node| node.is_reachable()).ok_or(NO_PARTITION)?;
-            let minds_flag = minds_flag && !self.is_old(host);
             let (_, part) = self.replica(host, pid).ok_or(NO_PARTITION)?;
             if minds_flag && part.is_repairing {
                 return Err(UNDER_REPAIR);

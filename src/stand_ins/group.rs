@@ -106,9 +106,10 @@ impl State {
         };
         if by_force {
             self.moved.insert((kind, pid));
-            let has_effect = !self.is_old(addr) || self.knows(addr, pid, remove);
+            let is_old = self.is_old(addr);
+            let has_effect = !is_old || self.knows(addr, pid, remove);
             if let Some((replica, part)) = self.replica(addr, pid).filter(|_| has_effect) {
-                (replica.is_new, part.is_repairing) = (false, repairing);
+                (replica.is_new, part.is_repairing) = (false, repairing && !is_old);
             }
             if let Some(node) = self.node(addr) {
                 node.view.parts.get_mut(&pid).into_iter().for_each(forget);

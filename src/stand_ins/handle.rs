@@ -4,6 +4,7 @@ use super::fleet::{Breach, Kind, Part, State};
 use super::replica::{Entry, RECONNECTS_AFTER, SECOND};
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
+use crate::wire::release::Release;
 use crate::wire::result_code::ResultCode;
 use bytes::Bytes;
 use serde::Deserialize;
@@ -292,6 +293,11 @@ pub(super) fn handle(
         Opcode::META_READ_DIR_LIMIT => ok(r#"{"children":null}"#),
         Opcode::META_BATCH_SET_INODE_QUOTA | Opcode::META_BATCH_DELETE_INODE_QUOTA => {
             ok(r#"{"inores":{}}"#)
+        }
+        Opcode::IS_RAFT_STATUS_OK
+            if state.node(addr).is_some_and(|it| it.release < Release::V3_5_1) =>
+        {
+            refuse("unknown opcode".into())
         }
         Opcode::IS_RAFT_STATUS_OK => ok(json!({"PartitionID": pid, "Ready": true}).to_string()),
         _ => ok(""),

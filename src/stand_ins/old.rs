@@ -23,14 +23,19 @@ impl Fleet {
     #[doc(hidden)]
     pub fn set_release(&self, addr: &str, release: Release) {
         if let Some(node) = self.lock().node(addr) {
-            if node.is_old() {
-                node.view.parts.values_mut().for_each(|part| part.is_repairing = false);
-            }
             node.release = release;
+            let has_flag = !node.is_old();
+            node.view.parts.values_mut().for_each(|part| part.is_repairing &= has_flag);
             node.said.clear();
         }
     }
 
+    #[doc(hidden)]
+    pub fn release(&self, addr: &str) -> Release {
+        self.lock().node(addr).map(|it| it.release).unwrap_or_default()
+    }
+
+    /// It is older than v3.5.2.
     #[doc(hidden)]
     pub fn is_old(&self, addr: &str) -> bool {
         self.lock().is_old(addr)
@@ -38,7 +43,7 @@ impl Fleet {
 
     /// A task without the keys that the node does not know.
     pub(super) fn as_posted_by(&self, addr: &str, body: Bytes) -> Bytes {
-        let release = self.lock().node(addr).map(|it| it.release).unwrap_or_default();
+        let release = self.release(addr);
         if release == Release::default() {
             return body;
         }

@@ -28,7 +28,8 @@ impl State {
         let disk = self.disk_for(addr, pid, avoided).filter(|_| !self.is_reserved(addr));
         let disk = disk.ok_or("No disk space to create a data partition")?.to_owned();
         let peers = self.joined_members(addr, pid, &part.peers).unwrap_or(part.peers);
-        let (is_stopped, is_recovering, is_repairing) = (is_new, is_new, is_new);
+        let (is_stopped, is_recovering, is_repairing) =
+            (is_new, is_new, is_new && !self.is_old(addr));
         self.keep(
             addr,
             pid,

@@ -214,7 +214,8 @@ impl Replica {
                     self.will_write(*extent, *offset, data.len(), now);
                     self.extent(*extent).into_iter().for_each(|it| it.overwrite(*offset, data));
                 }
-                Entry::Marker(_) if is_old => {}
+                Entry::Marker(_) | Entry::Repairing(_) if is_old => {}
+                Entry::Members(_) if is_old => self.is_new = false,
                 Entry::Members(flag) | Entry::Marker(flag) => {
                     (self.is_new, part.is_repairing) = (false, *flag)
                 }

@@ -204,7 +204,7 @@ pub(super) fn data_partition(
         need_compare: true,
         decommission_repair_progress: if part.is_stopped { 0.0 } else { 1.0 },
         local_peers: part.peers.clone().into(),
-        is_repairing: part.is_repairing && !node.is_old(),
+        is_repairing: part.is_repairing,
         ..Default::default()
     }
 }

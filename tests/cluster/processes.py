@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import os
 import subprocess
 import time
 from dataclasses import dataclass
@@ -40,6 +41,13 @@ def status_address(address: str) -> str:
 class Programs:
     cubefs: Path
     master: Path | None  # None: the Go master
+
+    def server(self, address: str, is_master: bool) -> Path:
+        """Storage nodes take the directories in NODE_BINS in turn."""
+        if is_master:
+            return self.master or self.cubefs / "cfs-server"
+        directories = os.environ.get("NODE_BINS", "").split(":")
+        return Path(directories[serial(address) % len(directories)] or self.cubefs) / "cfs-server"
 
 
 class Cluster:
@@ -90,9 +98,7 @@ class Cluster:
 
     def start(self, address: str, **keys: object) -> None:
         """`keys` replace those of its usual configuration."""
-        program = self.programs.cubefs / "cfs-server"
-        if address in MASTERS:
-            program = self.programs.master or program
+        program = self.programs.server(address, address in MASTERS)
         self._spawn(address, program, self._server_config(address) | keys)
 
     def kill(self, name: str) -> None:

@@ -7,6 +7,7 @@ use super::slots::{has_copied, lacks_quorum};
 use super::Violation;
 use cfs_master::internal::plan::autopilot::{record_of, Cause, Kept};
 use cfs_master::internal::plan::moves::origin::Origin;
+use cfs_master::internal::wire::release::Release;
 use cfs_master::limits::GIB;
 use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
 use cfs_master::state::State;
@@ -107,10 +108,12 @@ pub fn limits(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
         .filter(|it| mv.kind == PartitionKind::Data && source(it) == source(mv))
         .count();
     let held = state.data_partition_count_on(to.addr) + state.meta_partition_count_on(to.addr);
+    let shows_disks =
+        mv.kind == PartitionKind::Data && ground.fleet.release(to.addr) >= Release::V3_5_1;
     let flaw = first([
         (ground.is_avoided(&to), "goes to a node in maintenance, or to a disabled zone"),
         // The node would choose one itself, whatever the limits.
-        (mv.kind == PartitionKind::Data && mv.to_given && mv.to_disk.is_empty(), "names no disk"),
+        (shows_disks && mv.to_given && mv.to_disk.is_empty(), "names no disk"),
         (to.closed_disks.contains(&mv.to_disk), "goes to a drained disk"),
         (held as u64 >= to.partitions_max, "exceeds the partition limit of its target"),
         (ground.settled_disks(&to).iter().any(overfills), "exceeds the fill limit of its target"),

@@ -4,6 +4,7 @@
 use super::Violation;
 use cfs_master::env::{Batch, Op};
 use cfs_master::ids::PartitionId;
+use cfs_master::internal::plan::fence;
 use cfs_master::model::Damage;
 use cfs_master::model::{key, Key, Move, PartitionKind, Phase};
 use serde_json::{Map, Value};
@@ -326,6 +327,18 @@ pub fn names_it(text: &str, name: &str) -> bool {
     })
 }
 
+/// A fenced list has an unreachable address in second place, and each host twice.
+fn without_fence(mut hosts: Vec<String>) -> Vec<String> {
+    if hosts.get(1).is_some_and(|it| it == fence::ADDRESS) {
+        hosts.remove(1);
+        let (once, again) = hosts.split_at(hosts.len() / 2);
+        if once == again {
+            return once.to_vec();
+        }
+    }
+    hosts
+}
+
 /// The fields of a reply that say something else than those of the same name in the record. It may
 /// leave out `hidden` hosts, but not all hosts.
 fn differences(
@@ -341,7 +354,7 @@ fn differences(
         let is_same = match (stored, said) {
             // Stored as one text.
             (Value::String(hosts), Value::Array(shown)) => {
-                let shown: Vec<String> = shown.iter().map(text).collect();
+                let shown = without_fence(shown.iter().map(text).collect());
                 let is_shown =
                     |host: &&str| shown.iter().any(|it| it == host) || !hidden.contains(host);
                 hosts.split('_').filter(is_shown).collect::<Vec<_>>().join("_") == shown.join("_")

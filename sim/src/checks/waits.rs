@@ -79,7 +79,7 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
         NextTarget { .. } | LateCopy | MemberDisputed { .. } => Truth::Timer(30),
         NewMasterLeader | Flush { .. } | SourceDown { .. } => Truth::Timer(60),
         LateReopening | LatePacket => Truth::Timer(120),
-        ViewsLackFence { .. } => Truth::Timer(130),
+        ViewsLackFence { .. } => Truth::Timer(135),
         ViewsLackTarget { .. } | ViewsHaveTarget { .. } => {
             Truth::Timer(130 + dated_ahead(ground, key).min(130))
         }

@@ -93,7 +93,7 @@ async fn view(it: &OnPartition) -> Vec<String> {
     serde_json::from_value(own.unwrap()["Hosts"].clone()).unwrap()
 }
 
-/// Writes once a second until the move has ended, with hosts that are up to two minutes old. If `appends` says so,
+/// Writes once a second until the move has ended, with hosts that are up to a minute old. If `appends` says so,
 /// it also appends to a file that was opened before the move, until that fails.
 async fn write_through(
     it: &OnPartition,
@@ -106,7 +106,7 @@ async fn write_through(
     let write = async {
         for second in 1..3_000 {
             it.pass(1).await;
-            if second % 120 == 0 {
+            if second % 60 == 0 {
                 hosts = view(it).await;
             }
             let state = led(&it.cluster).await.1;
@@ -242,5 +242,42 @@ fn a_meta_replica_moves_and_a_failed_attempt_leaves_nothing_behind() {
         .await;
         let holders = it.holders(Kind::Meta);
         assert!(holders.len() == 3 && !holders.contains(&hosts[0]), "{holders:?}");
+    });
+}
+
+#[test]
+fn an_append_after_the_verification_keeps_the_old_replica() {
+    on_single_master(AGED, |it| async move {
+        run(&it, &it.cluster.fleet().addrs(), V3_5_0).await;
+        let open = it.hosts().await;
+        it.decommission("").await;
+        it.until(Phase::Electing, false).await;
+        assert!(it.cluster.fleet().append_to_log(it.id, &open));
+        it.pass(3).await;
+        let attempts = led(&it.cluster).await.1.moves.values().next().map(|mv| mv.attempts.len());
+        assert_eq!(attempts, Some(1), "it has left");
+        assert_eq!(it.until_moved(false).await.ending, Ending::Done);
+    });
+}
+
+#[test]
+fn no_replica_moves_from_newer_nodes_to_v3_4_0() {
+    on_single_master(AGED, |it| async move {
+        let spare = spares(&it).await;
+        run(&it, &spare, V3_4_0).await;
+        let add = format!("/dataReplica/add?id={AGED}&addr={}", spare[0]);
+        assert_says(&it, &add, "joining replicas on newer nodes needs CubeFS v3.5.0").await;
+    });
+}
+
+#[test]
+fn a_missing_replica_is_added_at_the_first_attempt() {
+    on_single_master(AGED, |it| async move {
+        run(&it, &it.cluster.fleet().addrs(), V3_5_0).await;
+        it.ask(&format!("/dataReplica/delete?id={AGED}&addr={}", it.hosts().await[2])).await;
+        it.ask("/admin/setNodeInfo?autoDpMetaRepair=true").await;
+        it.until(Phase::Priming, false).await;
+        let PastMove { ending, last, .. } = it.until_moved(false).await;
+        assert_eq!((ending, last.attempts), (Ending::Done, vec![]));
     });
 }

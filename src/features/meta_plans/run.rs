@@ -10,6 +10,7 @@ use crate::master::moves::meta::migrate_meta_replica;
 use crate::master::moves::{meta_nodes, MetaMove};
 use crate::master::Master;
 use crate::model::{BalancePlan, Key, MetaNode, PartitionBalance, PartitionKind};
+use crate::plan::capability::GROUP_CHECK;
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::drain;
 use crate::state::{State, Txn};
@@ -306,6 +307,11 @@ async fn migrate(master: &Master, plan: &BalancePlan, request: MetaMove, term: T
 
 /// Is the raft group complete and caught up? Its commit indexes may be 100 apart.
 async fn is_in_order(master: &Master, id: PartitionId, on: &str, replicas: usize) -> bool {
+    // An older leader would never respond. The move has verified the new replica.
+    let hosts = master.state().meta_partitions.get(&id).map(|mp| mp.hosts.to_vec());
+    if GROUP_CHECK.require(&master.reports(), hosts.unwrap_or_default()).is_err() {
+        return true;
+    }
     let request =
         IsRaftStatusOkRequest { partition_id: id, ready: false, replica_num: replicas as i64 };
     let answer =

@@ -2,7 +2,7 @@
 
 use super::decide;
 use super::filling::target::Target;
-use super::filling::{copy, prime, removal, verify};
+use super::filling::{appends, copy, prime, removal, verify};
 use super::members::{self, Group};
 use crate::ids::{PartitionId, Term};
 use crate::master::moves::ask_meta::ask_meta;
@@ -180,7 +180,10 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
     let hosts = Hosts { master, key: (mv.kind, id), of: Some(mv) };
     match ask {
         Ask::AddMember { via, peer } => members::add(&hosts, via, peer).await,
-        Ask::RemoveMember { via, peer, force } => members::remove(&hosts, via, peer, *force).await,
+        Ask::RemoveMember { via, peer, force } => match appends::confirm(master, mv).await {
+            Ok(()) => members::remove(&hosts, via, peer, *force).await,
+            Err(why) => Answer::No(why),
+        },
         Ask::Lead { on } => hosts.lead(on).await,
         _ if mv.kind == PartitionKind::Meta => ask_meta(&hosts, mv, ask).await,
         Ask::Forget { via, peer } => members::forget(&hosts, via, peer).await,

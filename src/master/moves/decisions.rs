@@ -1,7 +1,6 @@
 //! What the executor of moves decides and remembers between its requests and commits. No I/O.
 
 use super::changes::{may_come_back, stamp_at};
-use super::filling::appends;
 use super::tracker::Priming;
 use super::{LeftoverKey, MetaMove};
 use crate::env::Mono;
@@ -66,11 +65,7 @@ impl Decisions<'_> {
     fn step_of(&mut self, mv: &Move) -> Action {
         self.live.moves.progress(mv).memory.since.get_or_insert(self.moment.now);
         let lacks_target = self.live.moves.progress(mv).lacked_target == Some(mv.failures);
-        let is_bypassed = self.live.moves.progress(mv).sources.keep_growing();
         match self.view(mv, |view| view.action()) {
-            Action::Wait(Reason::ViewsLackFence { .. }, _) if is_bypassed => {
-                Action::Change(appends::rejection())
-            }
             Action::Wait(reason, until) if lacks_target => Action::Wait(reason.for_room(), until),
             Action::Ask(removal @ (Ask::RemoveMember { .. } | Ask::Forget { .. })) => {
                 outdated_survivor(&self.cluster(), mv).map_or(Action::Ask(removal), |node| {
@@ -215,6 +210,7 @@ impl Decisions<'_> {
         }
         if let MoveChange::Created { disk, .. } = change {
             live.moves.progress(mv).priming = Priming::Optional;
+            live.moves.progress(mv).sources = Default::default();
             live.reports.assume_data_replica_created(mv.partition, &mv.to.addr, disk, now);
             if let Some(replica) =
                 live.reports.data_partition_mut(mv.partition).replica_mut(&mv.to.addr)

@@ -15,6 +15,7 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::fence;
 use crate::plan::moves::allowed;
 use crate::plan::moves::gate::{self, Basis};
 use crate::plan::moves::precedence::Rank;
@@ -157,7 +158,9 @@ fn start_adding(
     allowed::may_gain(&it.cluster, &dp, to)?;
     let to = txn.data_node_by_addr(to).ok_or(errors::DATA_NODE_NOT_EXISTS)?.peer();
     let base = asked(&dp, it.actor, it.cluster.wall_secs, it.term);
-    start(txn, Move { task: Task::Add, phase: Phase::Joining, to, ..base }).map_err(|()| busy())?;
+    let mut mv = Move { task: Task::Add, phase: Phase::Joining, to: to.clone(), ..base };
+    fence::prepare(&it.cluster, &mut mv, &to.addr);
+    start(txn, mv).map_err(|()| busy())?;
     txn.put(DataPartition {
         restore_replica: RestoreReplica::FORBIDDEN,
         ..DataPartition::clone(&dp)

@@ -15,7 +15,6 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::fence::Fence;
 use crate::plan::moves::gate::{permit, Basis};
 use crate::plan::moves::precedence::{yields, Rank};
 use crate::plan::moves::{allowed, Answer, ASK_AGAIN_AFTER};
@@ -38,7 +37,7 @@ pub struct Deletion {
     pub force: bool,
 }
 
-/// Adds a replica of a data partition. Returns when it is created, or waits for a fence; it catches up after that.
+/// Adds a replica of a data partition. Returns when it is created; it catches up after that.
 ///
 /// # Errors
 /// The node cannot take it; another move of the partition is under way; the raft group or the
@@ -251,14 +250,6 @@ pub(crate) async fn wait_for_move(
             Some(mv)
                 if mv.task == Task::Relay
                     && (mv.phase.fills() || mv.transfer.evidence.is_some())
-                    && master.env.now() >= patient_until =>
-            {
-                return Ok(())
-            }
-            // So does the wait for clients to learn of a fence.
-            Some(mv)
-                if mv.phase == Phase::Joining
-                    && Fence::of(mv).is_on
                     && master.env.now() >= patient_until =>
             {
                 return Ok(())

@@ -146,9 +146,6 @@ impl MoveTracker {
         }
         let phase = (mv.phase, mv.failures);
         if progress.phase != phase {
-            if progress.phase.1 != mv.failures || mv.phase == Phase::Waiting {
-                progress.sources = Sources::default();
-            }
             progress.attempt = Attempt::default();
             let fault = progress.memory.fault.take();
             (progress.phase, progress.memory) = (phase, Memory { fault, ..Memory::default() });

@@ -23,7 +23,7 @@ use super::{
 use crate::autopilot::Cause;
 use crate::capability::may_copy;
 use crate::copies::{is_complete, may_hold_only_version, renewal_secs};
-use crate::fence::{self, Fence, APPENDS_CONTINUE};
+use crate::fence::{self, APPENDS_CONTINUE};
 use crate::life::Life;
 use crate::model::{DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
 use crate::mutants::mutant;
@@ -260,15 +260,6 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Action {
     }
     if allowed::keeps_majority(&view.cluster, dp).is_none() {
         return wait(Reason::NewMasterLeader);
-    }
-    // If the old replica has left, it refuses the senders that do not know the fence yet.
-    if Fence::of(mv).is_on && view.has_source() && !mutant!("a fence takes effect at once") {
-        let renewal = renewal_secs(view.cluster.reports, view.cluster.now).unsigned_abs();
-        let left = Duration::from_secs(renewal).saturating_sub(view.lasted());
-        if !left.is_zero() {
-            let reason = Reason::ViewsLackFence { secs: left.as_secs() };
-            return wait_until(reason, view.cluster.now + left);
-        }
     }
     // Joining sets the repairing flag. Once that is cleared, appends would bypass the new replica.
     if let Some(until) = view.memory.may_reopen_until.filter(|until| view.cluster.now < *until) {

@@ -3,6 +3,7 @@
 //! A v3.5.3 data node reserves a whole partition size for a new replica that it reopens, until the copy has begun.
 //! While reservations exceed the free space, it refuses new data for every partition on that disk.
 
+use crate::capability::DISK_STATS;
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::limits::DATA_NODE_RESERVED;
@@ -29,6 +30,16 @@ fn fits(bytes: u64, free: u64) -> bool {
     bytes.saturating_add(MARGIN) <= free
 }
 
+/// The bytes that are available on a disk. A node before v3.5.1 reports only their sum, so they are estimated.
+pub fn free_on(cluster: &Cluster<'_>, addr: &str, path: &str) -> Option<u64> {
+    let report = cluster.data_node(addr);
+    if DISK_STATS.is_missing(cluster.reports, addr) {
+        let disks = cluster.state.data_node_by_addr(addr)?.all_disks.len();
+        return Some(report.available / disks.max(1) as u64);
+    }
+    report.disk_stats.iter().find(|it| it.disk_path == path).map(|it| it.available)
+}
+
 struct Disk {
     /// Before the first of the reservations. Reports show them late, and never go below zero.
     free: u64,
@@ -52,12 +63,11 @@ impl Claim {
     pub fn of(cluster: &Cluster<'_>, mv: &Move) -> Option<Self> {
         let (state, node) = (cluster.state, &mv.to.addr);
         let path = state.data_partitions.get(&mv.partition)?.disk_on(node)?;
-        let disk = cluster.data_node(node).disk_stats.iter().find(|it| it.disk_path == path)?;
         Some(Self {
             partition: mv.partition,
             disk: (node.clone(), path.to_owned()),
             bytes: state.volumes.get(&mv.volume)?.data_partition_size,
-            reported_free: disk.available,
+            reported_free: free_on(cluster, node, path)?,
             is_leader_new: cluster.now < cluster.reports.since() + HELD_FOR,
         })
     }

@@ -87,9 +87,7 @@ class Node:
         return [it for disk in disks for it in disk.glob(f"datapartition_{partition}_*[0-9]")]
 
     def start(self) -> None:
-        program = self.programs.cubefs / "cfs-server"
-        if self.kind == "master":
-            program = self.programs.master or program
+        program = self.programs.server(self.addr, self.kind == "master")
         if self.down_since:
             self.restarted_at = time.monotonic()
         self.process = launch(program, self.home, self._config(), self.gid)

@@ -6,7 +6,7 @@ use crate::checks::{copies, Violation};
 use crate::nodes::{Fleet, Write};
 use crate::world::entropy::Stream;
 use cfs_master::internal::plan::fence;
-use cfs_master::model::{PartitionKey, PartitionKind, Phase};
+use cfs_master::model::{Move, PartitionKey, PartitionKind, Phase};
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,6 +28,8 @@ const BUSY_ONE_IN: u64 = 3;
 const LOG_ONE_IN: u64 = 3;
 const APPEND_EVERY: Duration = Duration::from_secs(4);
 const LOG_PAGES: u64 = 60;
+/// A move that is older when it is first followed has waited for room among the followed.
+const NOTICED_WITHIN_SECS: u64 = 3;
 
 struct Followed {
     /// The hosts as the client knows them, and since when.
@@ -38,6 +40,39 @@ struct Followed {
     /// Replicas that a scrub has condemned, which may leave before their replacement is complete.
     condemned: BTreeSet<String>,
     log: Option<Log>,
+}
+
+impl Followed {
+    fn new(fleet: &Fleet, state: &State, mv: &Move, (now, wall): (Duration, i64)) -> Self {
+        let key = (mv.kind, mv.partition);
+        let counted = copies::counted(state, key);
+        let is_new = mv.asked.abs_diff(wall / 1_000_000_000) <= NOTICED_WITHIN_SECS;
+        let has_log = is_new
+            && mv.kind == PartitionKind::Data
+            && mv.partition.0.is_multiple_of(LOG_ONE_IN)
+            && counted.iter().all(|host| fleet.is_old(host));
+        let log = || Log { hosts: counted.clone(), appends_at: now, pages_left: LOG_PAGES };
+        Self {
+            view: (view(&counted, !is_new && is_fenced(state, key)), now),
+            log: has_log.then(log),
+            counted,
+            moved_at: now,
+            condemned: BTreeSet::new(),
+        }
+    }
+}
+
+fn is_fenced(state: &State, (kind, id): PartitionKey) -> bool {
+    let dp = state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
+    dp.is_some_and(|dp| fence::is_fenced(state, dp))
+}
+
+fn view(hosts: &[String], is_fenced: bool) -> Vec<String> {
+    if is_fenced {
+        fence::around(hosts).to_vec()
+    } else {
+        hosts.to_vec()
+    }
 }
 
 /// A file on old nodes that gets appends all the time. It keeps its hosts until one fails.
@@ -87,24 +122,9 @@ impl Writer {
         is_calm: bool,
     ) -> Result<(), Violation> {
         self.followed.retain(|_, it| now < it.moved_at + FOLLOWED_FOR);
-        for key in state.moves.keys() {
+        for (key, mv) in &state.moves {
             if self.followed.len() < FOLLOWED_MAX || self.followed.contains_key(key) {
-                let first = || {
-                    let counted = copies::counted(state, *key);
-                    let has_log = key.0 == PartitionKind::Data
-                        && self.appends
-                        && key.1 .0 % LOG_ONE_IN == 0
-                        && counted.iter().all(|host| fleet.is_old(host));
-                    let log =
-                        || Log { hosts: counted.clone(), appends_at: now, pages_left: LOG_PAGES };
-                    Followed {
-                        view: (counted.clone(), now),
-                        log: has_log.then(log),
-                        counted,
-                        moved_at: now,
-                        condemned: BTreeSet::new(),
-                    }
-                };
+                let first = || Followed::new(fleet, state, mv, (now, wall));
                 self.followed.entry(*key).or_insert_with(first).moved_at = now;
             }
         }
@@ -120,16 +140,16 @@ impl Writer {
                 let stays = Exemption::OpenFile.excuses(stays, closes_log);
                 Exemption::Condemned.excuses(stays, it.condemned.contains(&mv.from))?;
             }
+            let is_fenced = is_fenced(state, *key);
             if now >= it.view.1 + VIEW_KEPT_FOR {
-                let dp = state.data_partitions.get(id).filter(|_| *kind == PartitionKind::Data);
-                it.view = match dp.is_some_and(|dp| fence::is_fenced(state, dp)) {
-                    true => (fence::around(&counted).to_vec(), now),
-                    false => (counted.clone(), now),
-                };
+                it.view = (view(&counted, is_fenced), now);
             }
             let verifying = mv.filter(|it| it.phase == Phase::Verifying);
             if *kind == PartitionKind::Data {
-                it.log.iter_mut().for_each(|log| log.append(fleet, id.0, now));
+                it.log
+                    .iter_mut()
+                    .filter(|_| self.appends)
+                    .for_each(|log| log.append(fleet, id.0, now));
                 let write = match self.stream.below(20) {
                     0 if self.appends => Write::Append,
                     1 if self.appends => Write::Delete,
@@ -139,10 +159,16 @@ impl Writer {
                 let keeps_evidence = verifying.is_some_and(|it| it.number % BUSY_ONE_IN != 0);
                 let is_idle =
                     write == Write::Overwrite && (id.0 % IDLE_ONE_IN == 0 || keeps_evidence);
-                let is_written = !is_idle && fleet.write(wall, id.0, &it.view.0, write, draw);
+                // A client would know the fence by now. Only meta nodes keep their hosts for longer.
+                let is_stopped =
+                    write == Write::Append && is_fenced && now >= it.view.1 + VIEW_KEPT_FOR / 2;
+                let is_written =
+                    !is_idle && !is_stopped && fleet.write(wall, id.0, &it.view.0, write, draw);
                 self.written += u64::from(is_written && mv.is_some());
             }
-            let verified = verifying.filter(|it| copies::is_declared_verified(it));
+            // Beside a log, the verdict stands only after the last poll.
+            let verified =
+                verifying.filter(|mv| copies::is_declared_verified(mv) && it.log.is_none());
             let judged =
                 Vec::from_iter(counted.iter().chain(verified.map(|it| &it.to.addr)).cloned());
             copies::are_complete(*key, &judged, |kind, host| {

@@ -4,13 +4,18 @@ use crate::nodes::Fleet;
 use crate::world::entropy::Stream;
 use cfs_master::internal::wire::release::Release;
 
-/// A quarter, half or all of them.
+/// A quarter, half or all of them. v3.4.0 is not mixed, because no replica may move to it from newer nodes.
 pub fn mix(fleet: &Fleet, stream: &mut Stream) {
-    let share = *stream.pick(&[250, 500, 1_000]);
+    let mixed = [Release::V3_5_0, Release::V3_5_1];
+    let (share, releases): (u64, &[Release]) = *stream.pick(&[
+        (250, &mixed[..]),
+        (500, &mixed),
+        (1_000, &mixed),
+        (1_000, &[Release::V3_4_0]),
+    ]);
     for addr in fleet.addrs() {
-        let release = *stream.pick(&[Release::V3_4_0, Release::V3_5_0, Release::V3_5_1]);
         if stream.chance(share) {
-            fleet.set_release(&addr, release);
+            fleet.set_release(&addr, *stream.pick(releases));
         }
     }
 }

@@ -5,15 +5,17 @@
 
 use super::extents::last_extent;
 use super::target::Target;
+use super::verify::store;
 use crate::ids::Term;
 use crate::master::moves::changes::change_move;
 use crate::master::replica::on;
 use crate::master::Master;
-use crate::model::{Move, Phase};
+use crate::model::{Move, Phase, Task};
 use crate::mutants::mutant;
 use crate::plan::data_partition::live_hosts;
-use crate::plan::fence::{Fence, APPENDS_CONTINUE, CLIENTS_STOP_AFTER};
+use crate::plan::fence::{self, Fence, Unknown, APPENDS_CONTINUE};
 use crate::plan::moves::gate::Proof;
+use crate::plan::moves::settling::Settling;
 use crate::plan::moves::{MoveChange, Reached};
 use crate::wire::reply::ApiError;
 use futures::future::{join_all, try_join_all};
@@ -32,42 +34,33 @@ pub(crate) struct Sources {
     growths: u32,
 }
 
-impl Sources {
-    pub fn keep_growing(&self) -> bool {
-        self.growths >= GROWTHS_MAX && !mutant!("a fence stops an open file")
-    }
-}
-
-pub(crate) fn rejection() -> MoveChange {
-    MoveChange::Reject { why: ApiError::internal(APPENDS_CONTINUE) }
-}
-
 /// One round over all fenced moves. It rolls back those whose long steps are in vain.
 pub(crate) async fn watch_appends(master: &Master, term: Term) {
     let state = master.state();
-    let fenced = state.moves.values().filter(|mv| Fence::of(mv).is_on);
+    let fenced = state.moves.values().filter(|mv| mv.phase.fills() && Fence::of(mv).is_on);
     join_all(fenced.map(|mv| watch(master, mv, term))).await;
 }
 
 async fn watch(master: &Master, mv: &Move, term: Term) {
-    let (moment, reports) = (master.moment(), master.reports());
-    let Some(dp) = moment.state.data_partitions.get(&mv.partition) else { return };
     let is_current =
         || master.state().moves.get(&(mv.kind, mv.partition)).is_some_and(|it| **it == *mv);
-    let is_joining = mv.phase == Phase::Joining;
-    let lasted = || master.live().moves.progress(mv).memory.lasted(moment.now);
-    if !is_current() || !(mv.phase.fills() || (is_joining && lasted() >= CLIENTS_STOP_AFTER)) {
+    if !is_current() || unknown_for(master, mv).to_clients > 0 {
         return;
     }
-    let live = live_hosts(&moment.view(&reports), &**dp).into_iter();
-    let from = Vec::from_iter(live.filter(|it| *it != mv.to.addr).map(str::to_owned));
+    let from = live_sources(master, mv);
     let target = Target { master, mv, from: &from };
     let Ok(bytes) = largest(target).await else { return };
-    // The executor rolls back a move that is joining: only it knows that no request is in flight.
-    if is_current() && note_size(target, bytes) && !is_joining {
-        change_move(master, mv, rejection(), term).await;
+    if is_current() && note_size(target, bytes) {
+        let why = ApiError::internal(APPENDS_CONTINUE);
+        change_move(master, mv, MoveChange::Reject { why }, term).await;
         master.moves.tell();
     }
+}
+
+pub(super) fn unknown_for(master: &Master, mv: &Move) -> Unknown {
+    let moment = master.moment();
+    let lasted = master.live().moves.progress(mv).memory.lasted(moment.now);
+    fence::unknown_for(&moment.view(&master.reports()), mv, lasted)
 }
 
 /// Runs the verification between two polls.
@@ -87,6 +80,21 @@ pub(super) async fn guard(
     Ok(Reached::Flawed(ApiError::internal(APPENDS_CONTINUE)))
 }
 
+/// Precedes each request to remove the old replica of a verified move, which may be long after the verification.
+/// After an append it withdraws the proof, which ends the step.
+pub(crate) async fn confirm(master: &Master, mv: &Move) -> Result<(), ApiError> {
+    let is_proven = mv.task == Task::Relay && mv.extra.part::<Proof>().source_bytes.is_some();
+    if !is_proven || mv.phase != Phase::Leaving || mutant!("no append follows a verification") {
+        return Ok(());
+    }
+    let from = live_sources(master, mv);
+    let target = Target { master, mv, from: &from };
+    if note_size(target, largest(target).await?) {
+        store(target, Settling::default(), Proof::default()).await?;
+    }
+    Ok(())
+}
+
 /// Completes the proof of a fenced move. The next leader needs the size. An open file can also get an append
 /// between the last poll and the deletion of the old replica, so a backup and a scrub follow.
 pub(super) fn complete(target: Target<'_>, proof: &mut Proof) {
@@ -94,6 +102,13 @@ pub(super) fn complete(target: Target<'_>, proof: &mut Proof) {
         proof.source_bytes = target.master.live().moves.progress(target.mv).sources.bytes;
         proof.is_complete = false;
     }
+}
+
+fn live_sources(master: &Master, mv: &Move) -> Vec<String> {
+    let (moment, reports) = (master.moment(), master.reports());
+    let dp = moment.state.data_partitions.get(&mv.partition);
+    let live = dp.into_iter().flat_map(|dp| live_hosts(&moment.view(&reports), &**dp));
+    live.filter(|it| *it != mv.to.addr).map(str::to_owned).collect()
 }
 
 async fn largest(Target { master, mv, from }: Target<'_>) -> Result<Option<u64>, ApiError> {
@@ -109,8 +124,9 @@ fn note_size(Target { master, mv, .. }: Target<'_>, bytes: Option<u64>) -> bool 
     let seen = &mut live.moves.progress(mv).sources;
     let before = seen.bytes.or(mv.extra.part::<Proof>().source_bytes);
     if before.is_some() && bytes > before {
-        seen.growths += if mv.phase == Phase::Verifying { GROWTHS_MAX } else { 1 };
+        seen.growths +=
+            if matches!(mv.phase, Phase::Priming | Phase::Repairing) { 1 } else { GROWTHS_MAX };
     }
     seen.bytes = bytes.or(before);
-    seen.keep_growing()
+    seen.growths >= GROWTHS_MAX && !mutant!("a fence stops an open file")
 }

@@ -162,7 +162,7 @@ async fn reopen_tiny_extents(
     let tiny: Vec<u64> =
         lacking.iter().map(|(it, _)| it.id).filter(|id| Extent::SHARED.contains(id)).collect();
     if !tiny.is_empty() {
-        target.reload(false).await?;
+        reopen(target).await?;
     }
     for id in tiny {
         let _ = target.peek(id, 0).await;
@@ -200,16 +200,27 @@ async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, ApiError> {
     Ok(holds.then_some(baseline))
 }
 
-/// An older node starts raft at its next check of the sizes, whatever it is told. A check that is in flight
-/// during the reload would start raft on the closed replica, so the checks are paused first.
+/// An older node starts raft at its next check of the sizes, whatever it is told. The reload has to follow that:
+/// before it, the node would reserve a partition size. The verification finds a copy that landed in between.
 async fn let_raft_start(target: Target<'_>) -> Result<(), ApiError> {
-    let env = &target.master.env;
+    target.master.env.sleep(RAFT_STARTS_AFTER + CHECK_ENDS_WITHIN).await;
+    let all = Vec::from_iter(target.from.iter().chain([&target.mv.to.addr]).cloned());
+    let has_started = target.replicas().pass_markers(&all).await;
+    // Otherwise it learns the present first host, whose size it has to reach.
+    reopen(target).await?;
+    has_started.map(drop)
+}
+
+/// Reloads a replica that is free to copy. On an older node, a check of the sizes that is in flight would then
+/// start raft on the closed replica, so the checks are paused first.
+async fn reopen(target: Target<'_>) -> Result<(), ApiError> {
+    if !target.lacks(DIRECTED_START) {
+        return target.reload(false).await;
+    }
     target.pause(true).await?;
-    env.sleep(CHECK_ENDS_WITHIN).await;
+    target.master.env.sleep(CHECK_ENDS_WITHIN).await;
     target.reload(false).await?;
-    target.pause(false).await?;
-    env.sleep(RAFT_STARTS_AFTER + CHECK_ENDS_WITHIN).await;
-    Ok(())
+    target.pause(false).await
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::{Move, PartitionKind, Phase};
 use crate::plan::cluster::Cluster;
+use crate::plan::moves::reservations::free_on;
 use crate::plan::moves::room::may_be_reserved;
 use crate::plan::moves::MoveChange;
 use crate::wire::reply::ApiError;
@@ -47,11 +48,10 @@ async fn limit(master: &Master, mv: &Move, term: Term) {
 fn nearly_full(cluster: &Cluster<'_>, mv: &Move) -> Option<(String, String, u64)> {
     let dp = cluster.state.data_partitions.get(&mv.partition)?;
     dp.replicas.iter().filter(|it| it.addr != mv.to.addr).find_map(|it| {
-        let (report, liveness) = cluster.heard_data_node(&it.addr);
-        let disk = report.disk_stats.iter().find(|disk| disk.disk_path == it.disk_path)?;
-        let is_low = liveness.is_active()
-            && disk.available < DATA_NODE_RESERVED
+        let free = free_on(cluster, &it.addr, &it.disk_path)?;
+        let is_low = cluster.reports.data_liveness(&it.addr, cluster.now).is_active()
+            && free < DATA_NODE_RESERVED
             && !may_be_reserved(cluster, dp, Some(&it.addr));
-        is_low.then(|| (it.addr.clone(), it.disk_path.clone(), disk.available))
+        is_low.then(|| (it.addr.clone(), it.disk_path.clone(), free))
     })
 }

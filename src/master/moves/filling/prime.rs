@@ -5,8 +5,8 @@
 //! runs raft for a moment now, and replays all that follows on top of its copy.
 
 use super::extents::NORMAL;
-use super::reservation;
 use super::target::Target;
+use super::{appends, reservation};
 use crate::model::{Baseline, PartitionStatus};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
@@ -43,6 +43,7 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
     let (replicas, from) = (target.replicas(), target.from);
     let target_started = target.started();
     target.pause(true).await?;
+    await_fence(target).await?;
     outwait_old_views(target).await?;
     let (_, applied) = replicas.applied_range(from).await?;
     // Beside a silent member a single replica commits nothing.
@@ -101,6 +102,19 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
         replays: !needs_snapshot && !is_alone && joined > FIRST_JOINING,
     };
     Ok(Reached::Primed(Some(baseline).filter(|_| is_empty && target.has_all_hosts())))
+}
+
+/// Appends and deletions would spoil the copy.
+async fn await_fence(target: Target<'_>) -> Result<(), ApiError> {
+    let left = || appends::unknown_for(target.master, target.mv).to_meta_nodes;
+    if left() == 0 {
+        return Ok(());
+    }
+    while let secs @ 1.. = left() {
+        target.note_wait(Reason::ViewsLackFence { secs });
+        target.master.env.sleep(Duration::from_secs(secs).min(appends::POLL_INTERVAL)).await;
+    }
+    target.pause(true).await
 }
 
 /// Clients that knew the node's earlier replica would read stale bytes from the copy. While the replica

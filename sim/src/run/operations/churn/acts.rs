@@ -83,7 +83,8 @@ impl Run<'_> {
                 self.lost = Some((host.clone(), [self.id].into()));
                 self.desk.fleet().lose_replica(host, self.id);
             }
-            Act::LostDisk if may_lose => {
+            // An old node would not report it.
+            Act::LostDisk if may_lose && !self.desk.fleet().is_old(host) => {
                 let Some(disk) = self.disk(host) else { return Ok(()) };
                 self.lost = Some((host.clone(), self.desk.held(host, Some(&disk))));
                 self.desk.reports(host, &json!({"LostDisks": [disk]}));
