@@ -39,6 +39,7 @@ mod departure;
 pub(crate) mod displace;
 mod drains;
 mod filling;
+mod forwarded;
 mod import;
 mod tracker;
 

@@ -47,6 +47,8 @@ pub const REPAIRING_FLAG: Capability =
 /// A new data replica has an error of its own for a read beyond the end of a file, starts raft when it is told
 /// to, and accepts an overwrite of no bytes.
 pub const DIRECTED_START: Capability = since(Release::V3_5_2, "starting a new replica");
+/// A data node that forwards a change of raft members to its leader responds with the leader's result.
+pub const FORWARDED_RESULT: Capability = since(Release::V3_5_2, "forwarding a change of members");
 /// A meta replica shows whether its raft runs, and what it has stored.
 pub const RAFT_STATUS: Capability = since(Release::V3_5_2, "checking a meta replica");
 /// A meta replica shows its commit index, which is 0 while it stores a snapshot.
@@ -122,7 +124,7 @@ pub(crate) fn may_copy_among<'a>(
 /// May `to` get a replica of a partition with these hosts?
 ///
 /// # Errors
-/// It is too old for moves, or for what newer nodes may store and serve already. Or it is newer, and would panic
+/// It is too old for what newer nodes may store and serve already. Or it is newer, and would panic
 /// over the inodes of a v3.4.0 node, which have no storage class.
 pub(crate) fn may_join<'a>(
     cluster: &Cluster<'_>,
@@ -132,7 +134,6 @@ pub(crate) fn may_join<'a>(
     if cluster.reports.old_nodes().is_empty() {
         return Ok(());
     }
-    MOVES.require(cluster.reports, [to])?;
     let is_old = |addr: &str| STORAGE_CLASSES.is_missing(cluster.reports, addr);
     let has_old_host = hosts.any(is_old);
     if !has_old_host {
@@ -140,7 +141,7 @@ pub(crate) fn may_join<'a>(
     }
     match kind == PartitionKind::Meta && !is_old(to) && !cluster.rules.legacy_media_type.is_valid() {
         true => Err(ApiError::internal(
-            "a copy from a v3.4.0 meta node needs a media type: set legacyDataMediaType and dataMediaType first",
+            "a copy from a v3.4.0 meta node needs a media type: set legacyDataMediaType and dataMediaType, and then restart the newer meta nodes",
         )),
         false => Ok(()),
     }

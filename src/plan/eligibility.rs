@@ -43,8 +43,18 @@ pub static OF_NODES: &[&Rule] = &[
 ];
 
 /// Rules that also look at the replica: its volume, or the nodes of the other replicas.
-pub static OF_REPLICAS: &[&Rule] =
-    &[&HOST, &MEDIUM, &ROOM, &LEFTOVER, &RACK, &MACHINE, &NODE_SET, &ZONE, &UNSTEADY];
+pub static OF_REPLICAS: &[&Rule] = &[
+    &HOST,
+    &MEDIUM,
+    &ROOM,
+    &LEFTOVER,
+    &RACK,
+    &MACHINE,
+    &NODE_SET,
+    &ZONE,
+    &UNSTEADY,
+    &MIXED_RELEASES,
+];
 
 /// What speaks against a disk for the replica of a move. For a new partition the data node picks the disk.
 pub fn of_disk(node: Option<&DataNode>, report: &DataNodeReport, disk: &DiskStat) -> Force {
@@ -233,6 +243,15 @@ pub(crate) static ZONE_CLOSED: Rule = Rule {
 };
 
 pub(crate) static RELEASE: Rule = Rule {
+    is_broken: |case| {
+        case.replica.chooser != Chooser::Creation
+            && MOVES.is_missing(case.cluster.reports, case.node.addr)
+    },
+    force: always,
+    text: |case| MOVES.refusal(case.node.addr),
+};
+
+pub(crate) static MIXED_RELEASES: Rule = Rule {
     is_broken: |case| case.replica.chooser != Chooser::Creation && release_fits(case).is_err(),
     force: always,
     text: |case| release_fits(case).err().unwrap_or_else(|| MOVES.refusal(case.node.addr)),

@@ -1,4 +1,4 @@
-//! Stops appends and deletions on data nodes that have no repairing flag.
+//! Stops appends and deletions on data nodes that have no repairing flag, or where the flag would fail writes.
 //!
 //! Both bypass raft: the first host forwards them to the hosts that their sender lists, in order, and then
 //! executes them. If it cannot connect to the first of those, it fails the request before any replica has
@@ -9,12 +9,12 @@
 
 use crate::capability::REPAIRING_FLAG;
 use crate::cluster::Cluster;
-use crate::copies::{hides_replica, VIEWS_RENEWED_SECS};
+use crate::copies::{hides_replica, renewal_secs, VIEWS_RENEWED_SECS};
+use crate::local_clients;
 use crate::model::record::Extension;
-use crate::model::{DataPartition, Extra, InternedList, Move, PartitionKind, Phase, Task};
+use crate::model::{DataPartition, Extra, InternedList, Move, PartitionKind, Phase};
 use crate::moves::allowed::is_healthy;
 use crate::mutants::mutant;
-use crate::reports::arrivals::CLIENTS_KNOW_AFTER;
 use crate::reports::Reports;
 use crate::state::State;
 use serde::{Deserialize, Serialize};
@@ -33,6 +33,8 @@ pub const APPENDS_CONTINUE: &str =
 #[serde(default, rename_all = "kebab-case")]
 pub struct Fence {
     pub is_on: bool,
+    /// It was turned on without an old replica that could refuse the senders that do not know it yet.
+    pub is_late: bool,
     /// An attempt of the move has failed with [`APPENDS_CONTINUE`].
     pub is_bypassed: bool,
 }
@@ -61,6 +63,8 @@ pub fn prepare(cluster: &Cluster<'_>, mv: &mut Move, to: &str) {
     let dp = cluster.state.data_partitions.get(&mv.partition);
     let Some(dp) = dp.filter(|_| mv.kind == PartitionKind::Data && !mv.restores()) else { return };
     if is_needed(cluster.reports, dp.hosts.iter().map(String::as_str).chain([to])) {
+        let is_late = !Fence::of(mv).is_on && !dp.has_host(&mv.from);
+        mv.extra.edit(|it: &mut Fence| it.is_late |= is_late);
         Fence::turn_on(&mut mv.extra);
     }
 }
@@ -74,10 +78,21 @@ pub fn is_fenced(state: &State, dp: &DataPartition) -> bool {
         (mv.phase != Phase::Waiting || !dp.has_host(&mv.from) || mv.transfer.skips_priming)
             && Fence::of(mv).is_on
     };
-    let is_hiding = |extra: &Extra| hides_replica(state, dp) && extra.part::<Fence>().is_on;
     (state.moves.get(&(PartitionKind::Data, id)).is_some_and(|mv| is_gaining(mv))
-        || state.damage.get(&id).is_some_and(|damage| is_hiding(&damage.extra)))
+        || hides_replica_behind_fence(state, dp))
         && !mutant!("old nodes refuse appends")
+}
+
+/// Then the repairing flag is not needed for that.
+pub fn hides_replica_behind_fence(state: &State, dp: &DataPartition) -> bool {
+    hides_replica(state, dp) && state.damage[&dp.partition_id].extra.part::<Fence>().is_on
+}
+
+/// A replica is hidden without notice. The repairing flag would then fail the writes of [`local_clients`], whereas
+/// the fence makes them drop the partition.
+pub fn is_needed_to_hide(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
+    is_needed(cluster.reports, &dp.hosts)
+        || (local_clients::exist(cluster) && !mutant!("hiding a replica surprises local clients"))
 }
 
 /// The list for clients. Without a raft leader they read only if a majority of the list responds, so each
@@ -88,36 +103,23 @@ pub fn around(hosts: &[String]) -> InternedList<String> {
     list.into()
 }
 
-/// How much longer senders may not know the fence of a move, seconds.
-pub struct Unknown {
-    /// They append.
-    pub to_clients: u64,
-    /// They delete.
-    pub to_meta_nodes: u64,
-}
-
-/// How long the move waits for those senders before priming. Once the old replica has left, it refuses them.
+/// How long the move waits before priming, until all senders know the fence. A client can keep a partition with
+/// its old hosts through one refresh, so it needs as long as a meta node. Once the old replica has left, it
+/// refuses those senders.
 pub fn wait_secs(state: &State, mv: &Move) -> i64 {
-    let dp = state.data_partitions.get(&mv.partition);
+    let (dp, fence) = (state.data_partitions.get(&mv.partition), Fence::of(mv));
     let waits = mv.phase == Phase::Priming
-        && Fence::of(mv).is_on
+        && fence.is_on
         && !mv.transfer.skips_priming
-        && (mv.task == Task::Add || dp.is_some_and(|dp| dp.has_host(&mv.from)))
+        && (fence.is_late || dp.is_some_and(|dp| dp.has_host(&mv.from)))
         && !mutant!("a fence takes effect at once");
     VIEWS_RENEWED_SECS * i64::from(waits)
 }
 
-/// `lasted`: how long the move has been in its phase. An overload of the leader makes the wait longer.
-pub fn unknown_for(cluster: &Cluster<'_>, mv: &Move, lasted: Duration) -> Unknown {
-    let waits = wait_secs(cluster.state, mv) > 0;
-    let left = |secs: i64| {
-        let secs = cluster.reports.lag.reach_secs(secs, cluster.now).unsigned_abs();
-        secs.saturating_sub(lasted.as_secs()) * u64::from(waits)
-    };
-    Unknown {
-        to_clients: left(CLIENTS_KNOW_AFTER.as_secs() as i64),
-        to_meta_nodes: left(VIEWS_RENEWED_SECS),
-    }
+/// What is left of that wait after `lasted`. An overload of the leader makes it longer.
+pub fn secs_left(cluster: &Cluster<'_>, mv: &Move, lasted: Duration) -> u64 {
+    let renewal = renewal_secs(cluster.reports, cluster.now).unsigned_abs();
+    renewal.saturating_sub(lasted.as_secs()) * u64::from(wait_secs(cluster.state, mv) > 0)
 }
 
 /// The old replica has to leave before its replacement is added, because only that closes the open file. Two

@@ -5,9 +5,11 @@
 //! therefore leave the client's view before it moves.
 
 use crate::cluster::Cluster;
+use crate::copies::hides_replica;
 use crate::model::record::Extension;
 use crate::model::DataPartition;
 use crate::mutants::mutant;
+use crate::partition::live_hosts;
 use crate::state::State;
 use crate::volume::Facts;
 use crate::waits::Reason;
@@ -36,6 +38,10 @@ pub fn is_news(state: &State, ip: &str, wall_secs: i64) -> bool {
     state.has_data_node_on(ip) && !is_seen_within(state, STORED_EVERY_SECS, wall_secs)
 }
 
+pub(crate) fn exist(cluster: &Cluster<'_>) -> bool {
+    is_seen_within(cluster.state, REMEMBERED_SECS, cluster.wall_secs)
+}
+
 /// # Errors
 /// The partition has to be withdrawn for longer before it moves.
 pub(crate) fn have_left(
@@ -43,13 +49,22 @@ pub(crate) fn have_left(
     budgets: &Budgets,
     dp: &DataPartition,
 ) -> Result<(), Reason> {
-    let exist = is_seen_within(cluster.state, REMEMBERED_SECS, cluster.wall_secs)
-        && !mutant!("a move surprises local clients");
+    let exist = exist(cluster) && !mutant!("a move surprises local clients");
     let Some(volume) = cluster.state.volumes.get(&dp.vol_id).filter(|_| exist) else {
         return Ok(());
     };
     let facts = Facts::of(cluster, volume);
-    if !takes_new_data(cluster, dp, &facts) {
+    // Only the master knows that an operator or a scrub has made it read-only, perhaps a moment ago.
+    let is_closed_here = dp.rd_only
+        || hides_replica(cluster.state, dp)
+        || dp
+            .hosts
+            .iter()
+            .any(|it| cluster.state.data_node_by_addr(it).is_some_and(|it| it.rd_only));
+    let may_be_chosen = is_closed_here
+        && live_hosts(cluster, dp).len() == dp.hosts.len()
+        && !mutant!("clients know of a read-only mark at once");
+    if !takes_new_data(cluster, dp, &facts) && !may_be_chosen {
         return Ok(());
     }
     match cluster.reports.withdrawals.chosen_for(dp.partition_id, cluster.now).as_secs() {

@@ -5,7 +5,7 @@
 
 use crate::copies::is_inherited;
 use crate::limits;
-use crate::model::{DataPartition, PartitionKind, Task};
+use crate::model::{DataPartition, Ending, PartitionKind, Task};
 use crate::mutants::mutant;
 use crate::overdue::{has_copied, Overdue, Restart};
 use crate::state::State;
@@ -148,6 +148,23 @@ impl File {
     fn precedes_restart(&self) -> bool {
         (0..OUTAGE_SECS_MAX).contains(&self.node_started.saturating_sub(self.modified))
     }
+}
+
+/// The replica on `addr` was once the only one, so an open file may still append to it alone.
+pub(crate) fn was_single(state: &State, dp: &DataPartition, addr: &str) -> bool {
+    let additions = || {
+        state.past_moves.values().filter(|it| {
+            (it.kind, it.partition, it.last.task, it.ending)
+                == (PartitionKind::Data, dp.partition_id, Task::Add, Ending::Done)
+        })
+    };
+    let relay = state
+        .moves
+        .get(&(PartitionKind::Data, dp.partition_id))
+        .filter(|mv| mv.task == Task::Relay);
+    let hosts = dp.hosts.iter().filter(|host| relay.is_none_or(|mv| mv.to.addr != **host));
+    dp.peers.iter().next().is_some_and(|it| it.addr == addr)
+        && additions().count() + 1 >= hosts.count()
 }
 
 /// The third host may have only what one old replica gave it. It is the target of a move, or is left from one that

@@ -319,7 +319,7 @@ pub(crate) fn members<'a, P: Partition>(
 }
 
 /// Does the replica on `host` count `addr` among the raft members? `None`: no such report after `since`.
-pub(crate) fn counts_since<P: Partition>(
+pub fn counts_since<P: Partition>(
     reports: &Reports,
     partition: &P,
     host: &str,

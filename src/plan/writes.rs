@@ -9,7 +9,7 @@ use crate::cluster::Cluster;
 use crate::copies::{ended_within, pauses_appends, VIEWS_RENEWED_SECS};
 use crate::fence::Fence;
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{DataPartition, Duty, Move, PartitionKind, Phase, Volume};
+use crate::model::{DataPartition, Duty, Move, PartitionKind, PastMove, Phase, Volume};
 use crate::moves::precedence::is_stalled;
 use crate::moves::room::has_free_space;
 use crate::mutants::mutant;
@@ -76,6 +76,23 @@ pub const AFTERMATH_MAX_SECS: i64 =
 fn aftermath_secs(cluster: &Cluster<'_>, pauses_appends: bool) -> i64 {
     let secs = CLIENTS_KNOW_AFTER.as_secs() as i64 + i64::from(pauses_appends) * VIEWS_RENEWED_SECS;
     cluster.reports.lag.reach_secs(secs, cluster.now)
+}
+
+/// The data partitions on these nodes that have a host which some clients do not know yet. If another host stops,
+/// those clients may find neither the raft leader nor a majority, and their reads fail.
+pub fn with_unknown_host(cluster: &Cluster<'_>, stopping: &[&str]) -> BTreeSet<PartitionId> {
+    let state = cluster.state;
+    let is_exposed = |past: &&PastMove| {
+        let is_old_host =
+            |dp: &DataPartition, addr: &str| dp.has_host(addr) && addr != past.last.to.addr;
+        past.last.transfer.evidence.is_some()
+            && state
+                .data_partitions
+                .get(&past.partition)
+                .is_some_and(|dp| stopping.iter().any(|addr| is_old_host(dp, addr)))
+    };
+    let recent = ended_within(state, aftermath_secs(cluster, false), cluster.wall_secs);
+    recent.filter(is_exposed).map(|past| past.partition).collect()
 }
 
 /// One more move leaves half of a volume's partitions alone, or is its only one.

@@ -120,12 +120,18 @@ impl State {
         if members.iter().all(|peer| peer.id != remove.id) {
             return Ok(());
         }
-        self.leader(kind, pid, &members).ok_or(NO_LEADER)?;
+        let leader = self.leader(kind, pid, &members).ok_or(NO_LEADER)?;
         let others: Vec<Peer> =
             members.iter().filter(|peer| peer.id != remove.id).cloned().collect();
         let down = others.len() - self.live(kind, pid, &others).count();
         let (left, majority) = (members.len() - down, members.len() / 2 + 1);
         if left < majority + members.len() % 2 {
+            // An old data node forwards the request, and ignores the result.
+            if kind == Kind::Data
+                && self.node(addr).is_some_and(|it| it.is_old() && it.view.id != leader)
+            {
+                return Ok(());
+            }
             return Err(format!("{down} other members are down, so {} stays", remove.addr));
         }
         self.change(addr, pid, repairing, forget);

@@ -343,3 +343,20 @@ fn no_force_removes_the_last_healthy_replica() {
         assert!(it.cluster.fleet().serves(&hosts[0], it.id), "the healthy replica is gone");
     });
 }
+
+#[test]
+fn no_other_host_restarts_before_clients_know_the_new_one() {
+    on_partition(AGED, |it| async move {
+        let staying = it.hosts().await.remove(0);
+        it.decommission("").await;
+        it.until_moved(false).await;
+        let question = format!("/okToStop?addr={staying}&keepWritable=true&format=json");
+        let early = it.ask(&question).await;
+        assert!(
+            early["Ok"] == false && early["Starting"].to_string().contains("new host"),
+            "{early}"
+        );
+        it.pass(90).await;
+        assert_eq!(it.ask(&question).await["Starting"], serde_json::json!([]));
+    });
+}

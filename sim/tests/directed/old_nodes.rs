@@ -93,7 +93,7 @@ async fn view(it: &OnPartition) -> Vec<String> {
     serde_json::from_value(own.unwrap()["Hosts"].clone()).unwrap()
 }
 
-/// Writes once a second until the move has ended, with hosts that are up to a minute old. If `appends` says so,
+/// Writes once a second until the move has ended, with hosts that are up to two minutes old. If `appends` says so,
 /// it also appends to a file that was opened before the move, until that fails.
 async fn write_through(
     it: &OnPartition,
@@ -106,7 +106,7 @@ async fn write_through(
     let write = async {
         for second in 1..3_000 {
             it.pass(1).await;
-            if second % 60 == 0 {
+            if second % 120 == 0 {
                 hosts = view(it).await;
             }
             let state = led(&it.cluster).await.1;
@@ -146,7 +146,7 @@ fn a_data_replica_moves_at_the_first_attempt_whichever_nodes_are_old() {
             it.pass(20).await;
             assert_eq!(view(&it).await, it.hosts().await);
             assert!(it.cluster.fleet().takes_append(it.id, &it.hosts().await), "{old:?}");
-            assert_eq!(it.ask("/health").await["Problems"], json!([]));
+            assert!(!it.ask("/health").await.to_string().contains("NODE_VERSION"));
         });
     }
 }
@@ -254,9 +254,9 @@ fn an_append_after_the_verification_keeps_the_old_replica() {
         it.until(Phase::Electing, false).await;
         assert!(it.cluster.fleet().append_to_log(it.id, &open));
         it.pass(3).await;
-        let attempts = led(&it.cluster).await.1.moves.values().next().map(|mv| mv.attempts.len());
-        assert_eq!(attempts, Some(1), "it has left");
-        assert_eq!(it.until_moved(false).await.ending, Ending::Done);
+        assert!(it.hosts().await.contains(&open[2]), "it has left");
+        let PastMove { ending, last, .. } = it.until_moved(false).await;
+        assert_eq!((ending, last.attempts.len()), (Ending::Done, 1));
     });
 }
 
@@ -279,5 +279,60 @@ fn a_missing_replica_is_added_at_the_first_attempt() {
         it.until(Phase::Priming, false).await;
         let PastMove { ending, last, .. } = it.until_moved(false).await;
         assert_eq!((ending, last.attempts), (Ending::Done, vec![]));
+    });
+}
+
+#[test]
+fn a_refusal_that_an_old_follower_hides_deletes_no_replica() {
+    on_single_master(AGED, |it| async move {
+        run(&it, &it.cluster.fleet().addrs(), V3_5_0).await;
+        it.ask("/admin/createVol?name=two&owner=alice&capacity=10&replicaNum=2&followerRead=true")
+            .await;
+        it.pass(20).await;
+        let state = led(&it.cluster).await.1;
+        let id =
+            state.data_partitions.values().find(|it| it.hosts.len() == 2).unwrap().partition_id.0;
+        let it = OnPartition { id, ..it };
+        let (fleet, hosts) = (it.cluster.fleet(), it.hosts().await);
+        let leader = fleet.leader_of(Kind::Data, id).unwrap();
+        let from = hosts.iter().find(|it| **it != leader).unwrap();
+        it.ask(&format!("/dataPartition/decommission?id={id}&addr={from}")).await;
+        it.until(Phase::Verifying, false).await;
+        it.report(&leader, id, "IsLeader", false);
+        it.report(from, id, "IsLeader", true);
+        let to = it.until(Phase::Leaving, false).await.to.addr;
+        it.kill(&to);
+        it.pass(15).await;
+        assert!(it.holders(Kind::Data).contains(from), "the deleted replica is still a member");
+    });
+}
+
+#[test]
+fn a_replica_that_was_the_only_one_is_kept_for_its_open_files() {
+    on_single_master(AGED, |it| async move {
+        it.ask("/admin/createVol?name=one&owner=alice&capacity=10&replicaNum=1&followerRead=true")
+            .await;
+        run(&it, &it.cluster.fleet().addrs(), V3_5_1).await;
+        let state = led(&it.cluster).await.1;
+        let id =
+            state.data_partitions.values().find(|it| it.hosts.len() == 1).unwrap().partition_id.0;
+        let it = OnPartition { id, ..it };
+        let first = it.hosts().await.remove(0);
+        it.ask("/vol/update?name=one&authKey=6384e2b2184bcbf58eccf10ca7a6563c&replicaNum=2&followerRead=true").await;
+        it.find(false, |state| {
+            (state.moves.is_empty()
+                && state.data_partitions_on(&first).all(|dp| dp.hosts.len() > 1))
+            .then_some(())
+        })
+        .await;
+        it.ask(&format!("/dataPartition/decommission?id={id}&addr={first}")).await;
+        assert_eq!(it.until_moved(false).await.last.task, Task::Relay);
+        it.pass(1_800).await;
+        assert_says(
+            &it,
+            &format!("/dataNode/get?addr={first}"),
+            &format!(r#""BackupDataPartitions":[{id}]"#),
+        )
+        .await;
     });
 }

@@ -319,6 +319,8 @@ impl StopView {
         } else if self.unadopted {
             "no: the nodes may hold partitions that are missing from the metadata. See cfs-master ctl adopt\n"
                 .to_owned()
+        } else if self.blocked.is_empty() && self.unwritable.is_empty() {
+            "no: reads could fail\n".to_owned()
         } else if self.blocked.is_empty() {
             "no: appends would fail\n".to_owned()
         } else {

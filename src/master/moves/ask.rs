@@ -3,6 +3,7 @@
 use super::decide;
 use super::filling::target::Target;
 use super::filling::{appends, copy, prime, removal, verify};
+use super::forwarded::{self, Outcome};
 use super::members::{self, Group};
 use crate::ids::{PartitionId, Term};
 use crate::master::moves::ask_meta::ask_meta;
@@ -124,7 +125,8 @@ impl Group for Hosts<'_> {
         let request =
             AddDataPartitionRaftMemberRequest { partition_id: id, add_peer, repairing_status };
         let addition = self.call(host, Opcode::ADD_DATA_PARTITION_RAFT_MEMBER, request);
-        super::repairing::setting_flag(master, id, repairing_status, addition).await
+        let answer = super::repairing::setting_flag(master, id, repairing_status, addition).await;
+        forwarded::confirm(master, (id, host), answer, Outcome::Member(&peer.addr)).await
     }
 
     async fn remove(&self, host: &str, peer: &Peer, force: bool) -> Answer {
@@ -143,7 +145,13 @@ impl Group for Hosts<'_> {
             auto_remove: false,
         };
         let removal = self.call(host, Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER, request);
-        super::repairing::setting_flag(master, id, repairing_status, removal).await
+        let answer = super::repairing::setting_flag(master, id, repairing_status, removal).await;
+        match force {
+            true => answer,
+            false => {
+                forwarded::confirm(master, (id, host), answer, Outcome::NoMember(&peer.addr)).await
+            }
+        }
     }
 }
 

@@ -143,7 +143,7 @@ pub fn make_unless_overtaken(
     let is_same = |now: &Arc<Move>| match change {
         MoveChange::Begin { .. } => {
             let mut decided = Move { to_disk: mv.to_disk.clone(), ..Move::clone(now) };
-            decided.extra.edit(|it: &mut Fence| it.is_on |= Fence::of(mv).is_on);
+            decided.extra.set_part(&Fence::of(mv));
             decided == *mv
         }
         _ => **now == *mv,

@@ -9,6 +9,7 @@ use crate::master::moves::repairing::setting_flag;
 use crate::master::Master;
 use crate::nodes::CallError;
 use crate::plan::copies::{gained_replica_at, gains_replica, hides_replica, renewal_secs};
+use crate::plan::fence::hides_replica_behind_fence;
 use crate::plan::moves::Answer;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
@@ -168,7 +169,7 @@ impl Replicas<'_> {
         .await
     }
 
-    /// What their repairing flag has to be now: set while a replica is added or hidden, and until all
+    /// What their repairing flag has to be now: set while a replica is added, or hidden without a fence, and until all
     /// clients know it. Every change of members sets the flag. A wall clock that jumps must neither cut that
     /// time short nor stretch it for long.
     pub(crate) fn refuse_appends(&self) -> bool {
@@ -176,7 +177,9 @@ impl Replicas<'_> {
         let now = master.env.now();
         let renewal = renewal_secs(&master.live().reports, now.0);
         let renewal = Duration::from_secs(renewal.unsigned_abs());
-        if state.data_partitions.get(&id).is_some_and(|dp| hides_replica(&state, dp)) {
+        let dp = state.data_partitions.get(&id);
+        if dp.is_some_and(|dp| hides_replica(&state, dp) && !hides_replica_behind_fence(&state, dp))
+        {
             master.live().gains.hidden.insert(id, now);
         }
         if gains_replica(&state, id) {

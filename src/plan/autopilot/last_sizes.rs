@@ -8,9 +8,9 @@
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::model::record::Extension;
-use crate::model::{Autopilot, DataPartition, Ending, PartitionKind, Task};
+use crate::model::{Autopilot, DataPartition, PartitionKind};
 use crate::mutants::mutant;
-use crate::origins::is_pair_with_copy;
+use crate::origins::{is_pair_with_copy, was_single};
 use crate::state::State;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -45,18 +45,6 @@ fn may_become_pair(state: &State, dp: &DataPartition) -> bool {
         || dp.hosts.len() == 2
         || state.moves.contains_key(&(PartitionKind::Data, dp.partition_id))
         || state.volumes.get(&dp.vol_id).is_some_and(|it| it.dp_replica_num == 2)
-}
-
-/// The replica on `addr` was once the only one, so an open file may still append to it alone.
-fn was_single(state: &State, dp: &DataPartition, addr: &str) -> bool {
-    let additions = || {
-        state.past_moves.values().filter(|it| {
-            (it.kind, it.partition, it.last.task, it.ending)
-                == (PartitionKind::Data, dp.partition_id, Task::Add, Ending::Done)
-        })
-    };
-    dp.peers.iter().next().is_some_and(|it| it.addr == addr)
-        && additions().count() + 1 >= dp.hosts.len()
 }
 
 impl LastSizes {

@@ -6,7 +6,7 @@ use crate::capability::may_copy;
 use crate::cluster::Cluster;
 use crate::copies::is_complete;
 use crate::data_partition::{leader, life, live_hosts};
-use crate::eligibility::{Chooser, NewReplica, Site, LEFTOVER, MEDIUM, RELEASE};
+use crate::eligibility::{Chooser, NewReplica, Site, LEFTOVER, MEDIUM, MIXED_RELEASES, RELEASE};
 use crate::fence;
 use crate::life::Life;
 use crate::liveness::Liveness;
@@ -408,7 +408,7 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
     }
     replica
         .on(cluster, &node)
-        .require(&[&LEFTOVER, &RELEASE])
+        .require(&[&LEFTOVER, &RELEASE, &MIXED_RELEASES])
         .map_err(|why| ApiError::internal(format!("action[addDataReplica] [{id}] {why}")))
 }
 

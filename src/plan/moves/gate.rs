@@ -18,7 +18,7 @@ use crate::life::Life;
 use crate::model::record::Extension;
 use crate::model::{DataPartition, Duty, Leftover, Move, Task};
 use crate::mutants::mutant;
-use crate::origins::{is_pair_with_copy, Origins};
+use crate::origins::{is_pair_with_copy, was_single, Origins};
 use crate::overdue::Overdue;
 use crate::partition::{life, Partition};
 use crate::state::State;
@@ -257,7 +257,9 @@ pub fn retention(state: &State, dp: &DataPartition, mv: &Move) -> Option<Retenti
         || is_forced(mv)
         || has_own_version(state, dp, &mv.from)
         || Overdue::of(state).were_others_down(dp, &mv.from, &mv.to.addr);
-    if proof.may_have_more || (!was_compared(mv) && may_have_more) {
+    // An old node accepts the append of an open file until the replica is deleted.
+    let may_get_more = Fence::of(mv).is_on && was_single(state, dp, &mv.from);
+    if proof.may_have_more || may_get_more || (!was_compared(mv) && may_have_more) {
         return Some(Retention::UntilTimeout);
     }
     // A backup would keep a full disk full.

@@ -5,8 +5,9 @@ use crate::checks::exemptions::Exemption;
 use crate::checks::{copies, Violation};
 use crate::nodes::{Fleet, Write};
 use crate::world::entropy::Stream;
+use cfs_master::ids::PartitionId;
 use cfs_master::internal::plan::fence;
-use cfs_master::model::{Move, PartitionKey, PartitionKind, Phase};
+use cfs_master::model::{Move, PartitionKey, PartitionKind, Phase, Task};
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -46,7 +47,9 @@ impl Followed {
     fn new(fleet: &Fleet, state: &State, mv: &Move, (now, wall): (Duration, i64)) -> Self {
         let key = (mv.kind, mv.partition);
         let counted = copies::counted(state, key);
-        let is_new = mv.asked.abs_diff(wall / 1_000_000_000) <= NOTICED_WITHIN_SECS;
+        // Otherwise no client has got these hosts without the fence.
+        let is_new = mv.asked.abs_diff(wall / 1_000_000_000) <= NOTICED_WITHIN_SECS
+            && (mv.task == Task::Add || counted.contains(&mv.from));
         let has_log = is_new
             && mv.kind == PartitionKind::Data
             && mv.partition.0.is_multiple_of(LOG_ONE_IN)
@@ -96,6 +99,7 @@ impl Log {
 pub struct Writer {
     stream: Stream,
     followed: BTreeMap<PartitionKey, Followed>,
+    logs: BTreeSet<PartitionId>,
     /// Writes that were acknowledged while a replica of their partition moved.
     pub written: u64,
     /// Without it clients only overwrite.
@@ -107,9 +111,15 @@ impl Writer {
         Self {
             stream: Stream::new(seed, &["writer"]),
             followed: BTreeMap::new(),
+            logs: BTreeSet::new(),
             written: 0,
             appends: true,
         }
+    }
+
+    /// A file in this data partition was appended to throughout a move.
+    pub fn has_had_log(&self, id: PartitionId) -> bool {
+        self.logs.contains(&id)
     }
 
     /// Writes once to each partition that moves or has just moved, and judges its replicas. `wall`:
@@ -124,7 +134,12 @@ impl Writer {
         self.followed.retain(|_, it| now < it.moved_at + FOLLOWED_FOR);
         for (key, mv) in &state.moves {
             if self.followed.len() < FOLLOWED_MAX || self.followed.contains_key(key) {
-                let first = || Followed::new(fleet, state, mv, (now, wall));
+                let first = || {
+                    let mut it = Followed::new(fleet, state, mv, (now, wall));
+                    // A duty's move waits until the file is closed.
+                    it.log.take_if(|_| self.logs.contains(&mv.partition));
+                    it
+                };
                 self.followed.entry(*key).or_insert_with(first).moved_at = now;
             }
         }
@@ -146,10 +161,10 @@ impl Writer {
             }
             let verifying = mv.filter(|it| it.phase == Phase::Verifying);
             if *kind == PartitionKind::Data {
-                it.log
-                    .iter_mut()
-                    .filter(|_| self.appends)
-                    .for_each(|log| log.append(fleet, id.0, now));
+                if let Some(log) = it.log.as_mut().filter(|_| self.appends) {
+                    log.append(fleet, id.0, now);
+                    self.logs.insert(*id);
+                }
                 let write = match self.stream.below(20) {
                     0 if self.appends => Write::Append,
                     1 if self.appends => Write::Delete,
@@ -159,11 +174,7 @@ impl Writer {
                 let keeps_evidence = verifying.is_some_and(|it| it.number % BUSY_ONE_IN != 0);
                 let is_idle =
                     write == Write::Overwrite && (id.0 % IDLE_ONE_IN == 0 || keeps_evidence);
-                // A client would know the fence by now. Only meta nodes keep their hosts for longer.
-                let is_stopped =
-                    write == Write::Append && is_fenced && now >= it.view.1 + VIEW_KEPT_FOR / 2;
-                let is_written =
-                    !is_idle && !is_stopped && fleet.write(wall, id.0, &it.view.0, write, draw);
+                let is_written = !is_idle && fleet.write(wall, id.0, &it.view.0, write, draw);
                 self.written += u64::from(is_written && mv.is_some());
             }
             // Beside a log, the verdict stands only after the last poll.

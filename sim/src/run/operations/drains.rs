@@ -64,6 +64,8 @@ impl Desk {
             let is_smooth = past.last.attempts.iter().all(|it| it.to.is_empty() && has_waited)
                 || is_spoiled
                 || self.fails_over
+                || (past.last.failures == 1
+                    && self.writer.as_ref().is_some_and(|it| it.has_had_log(past.partition)))
                 || (is_unprimed && has_waited);
             let is_proven = !is_full || past.last.transfer.evidence == Some(Evidence::Bytes);
             let is_right = past.ending == Ending::Done && is_smooth && is_proven;
@@ -259,7 +261,7 @@ impl Desk {
         let place = format!("addr={addr}&disk={DISK}");
         // The record of an earlier drain stops an automatic one.
         self.ask(&format!("/disk/deleteDecommissionDiskRecord?{place}")).await;
-        if self.stream.chance(250) {
+        if self.stream.chance(250) && !self.fleet().is_old(&addr) {
             return self.lose_disk(&addr, &place).await;
         }
         let (failing, threshold) =

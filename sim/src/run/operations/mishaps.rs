@@ -64,7 +64,10 @@ impl Desk {
                 let all = self.fleet().addrs().into_iter();
                 all.filter(|it| self.fleet().zone_of(it) == data.zone).collect()
             }
-            6..9 if failed.is_empty() && !stopped.contains(&data.addr) => {
+            6..9 if failed.is_empty()
+                && !self.fleet().is_old(&data.addr)
+                && !stopped.contains(&data.addr) =>
+            {
                 let disk = self.fleet().held(&data.addr).into_values().next().unwrap_or_default();
                 self.reports(&data.addr, &json!({"LostDisks": [disk]}));
                 failed.push((data.addr, disk));

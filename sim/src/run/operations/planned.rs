@@ -4,13 +4,15 @@ use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
 use crate::checks::incidents::items;
 use crate::checks::Violation;
-use crate::nodes::Kind;
+use crate::nodes::{Damage, Kind};
 use crate::run::cluster::master_addr;
 use crate::run::mount::{Mount, MOUNTS_WITHIN};
 use crate::run::request::AUTH_KEY;
+use crate::run::writer::Writer;
 use crate::world::disk::Image;
 use crate::world::entropy::Stream;
 use crate::world::Crash;
+use cfs_master::ids::PartitionId;
 use futures::future::select_all;
 use serde_json::json;
 use std::time::Duration;
@@ -29,11 +31,13 @@ impl Desk {
         let replicas = *self.stream.pick(&[3, 3, 2]);
         self.create_mounted(replicas).await?;
         let are_local = self.stream.chance(400);
+        let mut machines = Vec::new();
         let mounts = Vec::from_iter((0..MOUNTS).map(|n| {
             let mut mount = self.mount();
             if are_local {
                 let nodes = self.nodes(Kind::Data);
                 mount.beside = self.stream.pick(&nodes).addr.split(':').next().map(str::to_owned);
+                machines.extend(mount.beside.clone());
             }
             Box::pin(async move {
                 mount.env.sleep(Duration::from_secs(n * 60 / MOUNTS)).await;
@@ -43,7 +47,7 @@ impl Desk {
         tokio::select! {
             biased;
             (Err(failed), ..) = select_all(mounts) => return Err(failed),
-            done = self.any_procedure(replicas) => done?,
+            done = self.any_procedure(replicas, &machines) => done?,
         }
         if self.stream.chance(250) {
             self.start_cold().await?;
@@ -95,15 +99,54 @@ impl Desk {
         self.pass(3 * REPORTED_WITHIN).await
     }
 
-    async fn any_procedure(&mut self, replicas: usize) -> Judged {
+    async fn any_procedure(&mut self, replicas: usize, machines: &[String]) -> Judged {
         self.pass(60).await?;
+        let has_spare = self.options.data_nodes - self.options.hdd_nodes > 3;
+        if replicas == 3 && has_spare && self.draws_for("rot") {
+            return self.repair_rot(machines).await;
+        }
         match self.stream.below(if self.options.masters > 1 { 6 } else { 5 }) {
             0 | 1 => self.restart_in_turn().await?,
             2 => self.change_count(if replicas == 3 { 2 } else { 3 }).await?,
-            3 => self.drain_under_mounts(false).await?,
-            4 => self.drain_under_mounts(true).await?,
+            3 => self.drain_under_mounts(false, machines).await?,
+            4 => self.drain_under_mounts(true, machines).await?,
             _ => self.replace_master().await?,
         }
+        self.pass(AFTERMATH).await
+    }
+
+    /// A third of the runs have this variation.
+    fn draws_for(&self, variation: &str) -> bool {
+        Stream::new(self.options.seed, &["planned", variation]).chance(333)
+    }
+
+    /// Those that the mounts write to, each with its hosts. Those that a mount on one of these machines depends on come first.
+    fn open_partitions(&self, machines: &[String]) -> Vec<(u64, Vec<String>)> {
+        let mut all = Vec::from_iter(self.holders(Kind::Data, MOUNTED));
+        all.retain(|(id, hosts)| {
+            !self.state().data_partitions[&PartitionId(*id)].rd_only
+                && self.fleet().zone_of(&hosts[0]) != "hdd"
+        });
+        let is_on =
+            |machine: &String, hosts: &[String]| hosts[0].split(':').next() == Some(machine);
+        let choices = |hosts: &[String]| {
+            let machine = machines.iter().find(|it| is_on(it, hosts));
+            machine
+                .map_or(usize::MAX, |machine| all.iter().filter(|it| is_on(machine, &it.1)).count())
+        };
+        let mut sorted = all.clone();
+        sorted.sort_by_key(|(_, hosts)| choices(hosts));
+        sorted
+    }
+
+    /// A scrub condemns a replica, and has it replaced.
+    async fn repair_rot(&mut self, machines: &[String]) -> Judged {
+        let (id, hosts) = self.open_partitions(machines).into_iter().next().unwrap_or_default();
+        let writer = self.writer.take();
+        self.fleet().damage(&hosts[0], id, 1_025, Damage::Rot(5_000));
+        self.scrub_with(&format!("id={id}&deep=true&repair=true")).await?;
+        self.until("the replica is replaced", |it| !it.held(&hosts[0], None).contains(&id)).await?;
+        self.writer = writer.map(|_| Writer::new(self.options.seed));
         self.pass(AFTERMATH).await
     }
 
@@ -150,17 +193,36 @@ impl Desk {
         self.until("each partition has the new count", has_all).await
     }
 
-    async fn drain_under_mounts(&mut self, with_restart: bool) -> Judged {
+    async fn drain_under_mounts(&mut self, with_restart: bool, machines: &[String]) -> Judged {
         // The three HDD nodes have no spare.
         let mut nodes = self.nodes(Kind::Data);
         nodes.retain(|it| it.zone != "hdd");
         let addr = self.stream.pick(&nodes).addr.clone();
+        if self.draws_for("cordon") {
+            if let Some((id, _)) =
+                self.open_partitions(machines).into_iter().find(|(_, hosts)| hosts.contains(&addr))
+            {
+                self.order(&format!("/admin/setDpRdOnly?id={id}&rdOnly=true")).await?;
+            }
+        }
         self.order(&format!("/dataNode/decommission?addr={addr}")).await?;
         if with_restart {
             nodes.retain(|it| it.addr != addr);
             let (secs, other) =
                 (*self.stream.pick(&[0, 0, 30, 120]), self.stream.pick(&nodes).addr.clone());
             self.pass(secs).await?;
+            if self.draws_for("restart after a move") {
+                let volume = self.state().volume_by_name(MOUNTED).map(|it| it.id);
+                let has_moved = |it: &Self| {
+                    it.state().moves.is_empty()
+                        || it
+                            .state()
+                            .past_moves
+                            .values()
+                            .any(|past| Some(past.last.volume) == volume)
+                };
+                self.until("a move ends", has_moved).await?;
+            }
             self.restart_if_approved(&other).await?;
         }
         self.is_removed_once_empty(&addr).await?;

@@ -4,6 +4,7 @@ use super::desk::Desk;
 use super::{Judged, VOLUME};
 use crate::checks::incidents::items;
 use crate::nodes::Kind;
+use cfs_master::internal::wire::release::Release;
 use serde_json::json;
 
 /// A slow node has been marked by then, and its volumes have new views.
@@ -27,7 +28,9 @@ impl Desk {
         match self.stream.below(4) {
             0 => self.slow_under_load(&hosts[0]).await?,
             1 => self.slow_together(&hosts[..2]).await?,
-            2 => self.slow_disk(&hosts[0]).await?,
+            2 if self.fleet().release(&hosts[0]) >= Release::V3_5_1 => {
+                self.slow_disk(&hosts[0]).await?
+            }
             _ => self.slow_alone(&hosts[0]).await?,
         }
         self.pilot("set?duty=slow&mode=advise").await?;

@@ -9,6 +9,7 @@ use crate::features::diagnostics::rules::takers::{beyond_help, takers};
 use crate::features::diagnostics::run;
 use crate::features::diagnostics::views::{voters_without, BlockedView, RestartView, StopView};
 use crate::master::masters::silent_from_now;
+use crate::plan::writes::with_unknown_host;
 use crate::state::State;
 use crate::wire::reply::{printable, ApiError};
 use cfs_master_base::quorum::Quorum;
@@ -85,7 +86,10 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     );
     let has_node = addrs.iter().any(|addr| is_node(&moment.state, addr));
     let unadopted = has_node && stops::is_in_doubt(&cluster, &stopping, &gone);
+    let mut moved = with_unknown_host(&cluster, &stopping);
+    moved.retain(|_| keeps_writable);
     let ok = blocked.is_empty()
+        && moved.is_empty()
         && !masters_blocked
         && !unadopted
         && (unwritable.is_empty() || !keeps_writable);
@@ -106,6 +110,9 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     let refreshing = takers.iter().filter(|it| it.awaits_clients(&cluster, &stopping)).map(|it| {
         format!("volume {}: clients have yet to refresh their partitions", it.volume.name)
     });
+    let moved = moved
+        .first()
+        .map(|id| format!("data partition {id}: clients have yet to learn its new host"));
     Ok(StopView {
         ok,
         partitions,
@@ -115,6 +122,6 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
         alone,
         others: if ok { stops::others(&cluster, &gone) } else { Vec::new() },
         unwritable,
-        starting: silent.chain(loading).chain(refreshing).collect(),
+        starting: silent.chain(loading).chain(refreshing).chain(moved).collect(),
     })
 }

@@ -95,7 +95,7 @@ async fn store(
         Branch::DamageFound.reach();
     }
     let key = Key::Damage(id).to_string();
-    let needs_fence = fence::is_needed(&master.reports(), &examined.hosts);
+    let needs_fence = fence::is_needed_to_hide(&master.moment().view(&master.reports()), examined);
     let committed = master.commit("scrub", |state, txn| {
         let is_moving = by != By::Move && changes_members(state, id);
         let dp = txn.data_partition(id).filter(|dp| dp.peers == examined.peers && !is_moving);
@@ -223,7 +223,8 @@ async fn confirm(
             .await;
     }
     // Deletions cannot finish meanwhile.
-    if (Replicas { master, id }).refuse_appends() {
+    let is_fenced = state.data_partitions.get(&id).is_some_and(|dp| fence::is_fenced(&state, dp));
+    if is_fenced || (Replicas { master, id }).refuse_appends() {
         suspect(master, id, std::mem::take(&mut absences));
     }
     let mut examiner = Examiner::of(master, id)?;

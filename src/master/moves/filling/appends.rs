@@ -13,7 +13,7 @@ use crate::master::Master;
 use crate::model::{Move, Phase, Task};
 use crate::mutants::mutant;
 use crate::plan::data_partition::live_hosts;
-use crate::plan::fence::{self, Fence, Unknown, APPENDS_CONTINUE};
+use crate::plan::fence::{self, Fence, APPENDS_CONTINUE};
 use crate::plan::moves::gate::Proof;
 use crate::plan::moves::settling::Settling;
 use crate::plan::moves::{MoveChange, Reached};
@@ -25,6 +25,8 @@ use std::time::Duration;
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Before its verification, an attempt is abandoned when so many polls have seen its sources grow.
 const GROWTHS_MAX: u32 = 3;
+/// The polls begin so long before the end of the wait for the fence. The last growth then follows every refresh.
+const POLLED_FOR_SECS: u64 = 20;
 
 /// What this leader has seen of the old replicas during one attempt.
 #[derive(Default)]
@@ -44,7 +46,7 @@ pub(crate) async fn watch_appends(master: &Master, term: Term) {
 async fn watch(master: &Master, mv: &Move, term: Term) {
     let is_current =
         || master.state().moves.get(&(mv.kind, mv.partition)).is_some_and(|it| **it == *mv);
-    if !is_current() || unknown_for(master, mv).to_clients > 0 {
+    if !is_current() || wait_left_secs(master, mv) > POLLED_FOR_SECS {
         return;
     }
     let from = live_sources(master, mv);
@@ -57,10 +59,11 @@ async fn watch(master: &Master, mv: &Move, term: Term) {
     }
 }
 
-pub(super) fn unknown_for(master: &Master, mv: &Move) -> Unknown {
+/// Until all senders know the fence.
+pub(super) fn wait_left_secs(master: &Master, mv: &Move) -> u64 {
     let moment = master.moment();
     let lasted = master.live().moves.progress(mv).memory.lasted(moment.now);
-    fence::unknown_for(&moment.view(&master.reports()), mv, lasted)
+    fence::secs_left(&moment.view(&master.reports()), mv, lasted)
 }
 
 /// Runs the verification between two polls.

@@ -106,7 +106,7 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
 
 /// Appends and deletions would spoil the copy.
 async fn await_fence(target: Target<'_>) -> Result<(), ApiError> {
-    let left = || appends::unknown_for(target.master, target.mv).to_meta_nodes;
+    let left = || appends::wait_left_secs(target.master, target.mv);
     if left() == 0 {
         return Ok(());
     }

@@ -70,6 +70,11 @@ pub(super) fn note_skipped(target: Target<'_>, applied: u64) {
     target.master.live().moves.progress(target.mv).priming = Priming::Skipped { applied };
 }
 
+/// The copy is complete. Markers will now raise the sources' index, and are no overwrites.
+pub(super) fn note_copied(target: Target<'_>) {
+    target.master.live().moves.progress(target.mv).priming = Priming::Needed;
+}
+
 /// Why the copy is in vain: the replica was not primed, and the partition has not stayed idle.
 pub(super) async fn missed_overwrites(target: Target<'_>) -> Result<Option<ApiError>, ApiError> {
     let Priming::Skipped { applied } = priming(target) else { return Ok(None) };
