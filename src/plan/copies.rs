@@ -194,7 +194,9 @@ pub fn known_for_secs(cluster: &Cluster<'_>, mv: &Move) -> u64 {
         past.partition == mv.partition && last.from == *to
     };
     let left = ended_within(cluster.state, renewal, wall_secs).filter(was_host).map(|it| it.ended);
-    let left = left.chain((mv.from == mv.to.addr).then_some(mv.since)).max();
+    // A move that has restarted without priming has waited for its own old replica already.
+    let is_own = mv.from == mv.to.addr && !mv.transfer.skips_priming;
+    let left = left.chain(is_own.then_some(mv.since)).max();
     let passed = left.map_or(u64::MAX, |at| at.abs_diff(wall_secs));
     renewal.unsigned_abs().saturating_sub(passed)
         * u64::from(!mutant!("a replica returns to its node at once"))

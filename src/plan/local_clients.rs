@@ -55,13 +55,11 @@ pub(crate) fn have_left(
     };
     let facts = Facts::of(cluster, volume);
     // Only the master knows that an operator or a scrub has made it read-only, perhaps a moment ago.
-    let is_closed_here = dp.rd_only
-        || hides_replica(cluster.state, dp)
-        || dp
-            .hosts
-            .iter()
-            .any(|it| cluster.state.data_node_by_addr(it).is_some_and(|it| it.rd_only));
-    let may_be_chosen = is_closed_here
+    let is_read_only =
+        |host: &String| cluster.state.data_node_by_addr(host).is_some_and(|it| it.rd_only);
+    let is_marked = (dp.rd_only || dp.hosts.iter().any(is_read_only))
+        && cluster.reports.are_marks_news(cluster.now);
+    let may_be_chosen = (is_marked || hides_replica(cluster.state, dp))
         && live_hosts(cluster, dp).len() == dp.hosts.len()
         && !mutant!("clients know of a read-only mark at once");
     if !takes_new_data(cluster, dp, &facts) && !may_be_chosen {

@@ -104,7 +104,7 @@ async fn write_through(
     let mut open = Some(hosts.clone());
     let ask = it.ask(request);
     let write = async {
-        for second in 1..3_000 {
+        for second in 1..600 {
             it.pass(1).await;
             if second % 120 == 0 {
                 hosts = view(it).await;

@@ -10,7 +10,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("a fence takes effect at once", "an_added_replica", "appends went on"),
     ("no append follows a verification", "an_append_after", "it has left"),
     ("an old follower repeats its leader's refusal", "a_refusal", "is still a member"),
-    ("a fence stops an open file", "an_open_file", "it has stayed"),
+    ("a fence stops an open file", "an_open_file", "the move does not end"),
     ("each extent comes from its source", "an_extent_that_the_old_replicas", "of extent"),
     ("applied indexes prove every copy", "earlier_overwrites", "an overwrite of"),
     ("an unseen snapshot is trusted", "earlier_overwrites", "an overwrite of"),

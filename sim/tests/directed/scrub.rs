@@ -202,8 +202,7 @@ fn one_inode_more_is_a_finding_only_at_an_equal_index_and_survives_a_failover() 
     on_partition(AGED, |it| async move {
         let bad = it.ask("/metaPartition/get?id=1").await["Hosts"][0].as_str().unwrap().to_owned();
         for (index, inodes, differs) in [(2, 2, false), (1, 2, true), (2, 1, true), (1, 1, false)] {
-            let loaded =
-                json!({"DoCompare": true, "ApplyID": index, "MaxInode": 1, "InodeCount": inodes});
+            let loaded = json!({"DoCompare": true, "ApplyID": index, "CommittedID": index, "MaxInode": 1, "InodeCount": inodes});
             it.cluster.fleet().answer(
                 &bad,
                 Opcode::LOAD_META_PARTITION.0,

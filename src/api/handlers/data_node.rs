@@ -378,6 +378,7 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
             Ok(())
         })
         .await?;
+    ctx.master.live().reports.withdrawals.note_mark(ctx.master.env.now().0);
     Ok(Reply::text(format!("[setNodeRdOnlyHandler] set node {addr} to rdOnly({on}) success")))
 }
 

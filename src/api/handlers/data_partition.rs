@@ -527,6 +527,7 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
         ))
     };
     known(&ctx, id).map_err(|_| unknown())?;
+    ctx.master.live().reports.withdrawals.note_mark(ctx.master.env.now().0);
     change(&ctx, id, |dp| dp.rd_only = on).await.map_err(|why| {
         if why.code == errors::DATA_PARTITION_NOT_EXISTS.code {
             unknown()

@@ -33,6 +33,8 @@ impl Withdrawal {
 pub struct Withdrawals {
     nodes: OrdMap<String, Withdrawal>,
     partitions: OrdMap<PartitionId, Withdrawal>,
+    /// When an operator last marked a node or a partition as read-only.
+    marked_at: Duration,
 }
 
 impl Withdrawals {
@@ -42,6 +44,10 @@ impl Withdrawals {
 
     pub fn add_partition(&mut self, id: PartitionId, now: Duration) {
         self.partitions.insert(id, Withdrawal::renew(self.partitions.get(&id), now, PARTITION_FOR));
+    }
+
+    pub fn note_mark(&mut self, now: Duration) {
+        self.marked_at = now;
     }
 
     pub(super) fn remove_node(&mut self, addr: &str) {
@@ -80,10 +86,15 @@ impl Withdrawals {
 }
 
 impl Reports {
+    /// Clients may still choose a partition that an operator has made read-only, also under an earlier leader.
+    pub(crate) fn are_marks_news(&self, now: Duration) -> bool {
+        now < self.withdrawals.marked_at.max(self.since()) + DROPPED_AFTER
+    }
+
     /// Returns the volumes whose views change.
     #[doc(hidden)]
     pub fn expire_withdrawals(&mut self, state: &State, now: Duration) -> BTreeSet<VolumeId> {
-        let Withdrawals { nodes, partitions } = self.withdrawals.clone();
+        let Withdrawals { nodes, partitions, .. } = self.withdrawals.clone();
         let mut volumes = BTreeSet::new();
         for (addr, _) in nodes.iter().filter(|(_, it)| it.until <= now) {
             self.withdrawals.remove_node(addr);

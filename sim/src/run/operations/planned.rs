@@ -96,7 +96,8 @@ impl Desk {
         for id in self.holders(Kind::Data, MOUNTED).into_keys().take(closed) {
             self.order(&format!("/admin/setDpRdOnly?id={id}&rdOnly=true")).await?;
         }
-        self.pass(3 * REPORTED_WITHIN).await
+        // Those marks are to be old when the work begins.
+        self.pass(3 * REPORTED_WITHIN + if closed > 0 { 60 } else { 0 }).await
     }
 
     async fn any_procedure(&mut self, replicas: usize, machines: &[String]) -> Judged {

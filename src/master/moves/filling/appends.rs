@@ -5,7 +5,7 @@
 
 use super::extents::last_extent;
 use super::target::Target;
-use super::verify::store;
+use super::verify::record;
 use crate::ids::Term;
 use crate::master::moves::changes::change_move;
 use crate::master::replica::on;
@@ -84,7 +84,7 @@ pub(super) async fn guard(
 }
 
 /// Precedes each request to remove the old replica of a verified move, which may be long after the verification.
-/// After an append it withdraws the proof, which ends the step.
+/// After an append it withdraws the proof, and fails.
 pub(crate) async fn confirm(master: &Master, mv: &Move) -> Result<(), ApiError> {
     let is_proven = mv.task == Task::Relay && mv.extra.part::<Proof>().source_bytes.is_some();
     if !is_proven || mv.phase != Phase::Leaving || mutant!("no append follows a verification") {
@@ -93,7 +93,8 @@ pub(crate) async fn confirm(master: &Master, mv: &Move) -> Result<(), ApiError> 
     let from = live_sources(master, mv);
     let target = Target { master, mv, from: &from };
     if note_size(target, largest(target).await?) {
-        store(target, Settling::default(), Proof::default()).await?;
+        record(target, Settling::default(), Proof::default()).await?;
+        return Err(ApiError::internal(APPENDS_CONTINUE));
     }
     Ok(())
 }

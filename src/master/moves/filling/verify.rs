@@ -105,8 +105,17 @@ fn begin_flush(target: Target<'_>) -> Mono {
 pub(super) async fn store(
     target: Target<'_>,
     settling: Settling,
-    mut proof: Proof,
+    proof: Proof,
 ) -> Result<Reached, ApiError> {
+    record(target, settling, proof).await?;
+    std::future::pending().await
+}
+
+pub(super) async fn record(
+    target: Target<'_>,
+    settling: Settling,
+    mut proof: Proof,
+) -> Result<(), ApiError> {
     appends::complete(target, &mut proof);
     let stored = target.master.commit_record(&target.mv.actor, |txn| {
         let now = txn.read::<Move>(&target.mv.key()).filter(|now| **now == *target.mv)?;
@@ -117,7 +126,7 @@ pub(super) async fn store(
     });
     stored.await?;
     target.master.moves.proofs.send_replace(());
-    std::future::pending().await
+    Ok(())
 }
 
 /// The inner error says what is wrong with the copy.
