@@ -176,6 +176,8 @@ fn an_open_file_makes_the_old_replica_leave_first_and_keep_a_backup() {
                 write_through(&it, &decommission(&it).await, appends).await;
             assert_eq!((ending, last.task), (Ending::Done, Task::Replace), "it has stayed");
             assert!(last.attempts[0].error.contains("keeps appending"), "{:?}", last.attempts);
+            let left = last.steps.iter().find(|it| it.step == format!("{from} has left")).unwrap();
+            assert!(left.at - last.attempts[0].at < 60, "the retry is late: {:?}", last.steps);
             assert_says(
                 &it,
                 &format!("/dataNode/get?addr={from}"),

@@ -7,7 +7,7 @@ use crate::cluster::Cluster;
 use crate::copies::is_complete;
 use crate::data_partition::{leader, life, live_hosts};
 use crate::eligibility::{Chooser, NewReplica, Site, LEFTOVER, MEDIUM, MIXED_RELEASES, RELEASE};
-use crate::fence;
+use crate::fence::{self, Fence};
 use crate::life::Life;
 use crate::liveness::Liveness;
 use crate::model::{
@@ -175,8 +175,12 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
     let past = cluster.state.past_moves.values().filter(|it| (it.kind, it.partition) == key);
     let past: Vec<_> = past.collect();
     // Reports from the end of a move do not count: the replicas report its last change one by one.
-    // The same holds for a move that has removed its target in order to restart.
-    let restarted = cluster.state.moves.get(&key).filter(|it| it.transfer.skips_priming);
+    // The same holds for a move that has removed its target in order to restart at once.
+    let restarted = cluster
+        .state
+        .moves
+        .get(&key)
+        .filter(|it| it.transfer.skips_priming || Fence::of(it).is_bypassed);
     let changed = restarted.map(|it| it.since).or(past.last().map(|it| it.ended));
     let is_settled = |host: &&str| {
         let heard = dp.replica(cluster.reports, host).map(|it| cluster.wall_of(it.heard_at()));

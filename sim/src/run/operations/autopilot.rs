@@ -3,6 +3,8 @@
 use super::desk::{Desk, CHECKED_WITHIN};
 use super::{Judged, VOLUME};
 use crate::nodes::{Kind, Mishap};
+use cfs_master::internal::plan::fence::APPENDS_CONTINUE;
+use cfs_master::internal::wire::release::Release;
 use cfs_master::limits::GIB;
 use cfs_master::model::{Counter, Duty, PartitionKind};
 use cfs_master::wire::opcode::Opcode;
@@ -166,12 +168,19 @@ impl Desk {
         let disks = self.fleet().disks(&node.addr);
         let limits: Vec<u64> =
             disks.iter().map(|it| if it.used * 10 > it.total * 9 { 85 } else { 90 }).collect();
+        let shows_disks = self.fleet().release(&node.addr) >= Release::V3_5_1;
         let is_relieved = |it: &Self| {
-            it.fleet()
-                .disks(&node.addr)
+            // The duty ends once its moves in flight would reach the goal, and an open file can fail one.
+            let mut past = it.state().past_moves.values();
+            let least = if past.any(|it| it.last.error == APPENDS_CONTINUE) { 90 } else { 85 };
+            if !shows_disks {
+                return it.fleet().space(&node.addr).1 * 100 <= total * least;
+            }
+            let disks = it.fleet().disks(&node.addr);
+            disks
                 .iter()
                 .zip(&limits)
-                .all(|(disk, limit)| disk.used * 100 <= disk.total * limit)
+                .all(|(disk, limit)| disk.used * 100 <= disk.total * least.max(*limit))
         };
         let is_even = |it: &Self| it.fleet().space(&node.addr).1 <= used * 3 / 4;
         self.say(format!(
