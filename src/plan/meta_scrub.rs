@@ -137,14 +137,19 @@ mod tests {
 
     #[test]
     fn counts_are_exact_and_one_cursor_may_only_be_ahead() {
-        let loaded = |(inode_count, dentry_count, max_inode)| Loaded {
-            inode_count,
-            dentry_count,
-            max_inode,
-            ..Loaded::default()
+        let differs = |state: &str, third| {
+            let answers = [(5, 5, 5), (5, 5, 5), third].map(|(inodes, dentries, cursor)| {
+                let mut it = Loaded::default();
+                (it.inode_count, it.dentry_count, it.max_inode) = (inodes, dentries, cursor);
+                it.raft_info.raft_status.state = state.into();
+                it
+            });
+            difference(&answers).is_some()
         };
-        let differs = |third| difference(&[(5, 5, 5), (5, 5, 5), third].map(loaded)).is_some();
-        assert_eq!([(5, 5, 5), (5, 5, 9)].map(differs), [false; 2]);
-        assert_eq!([(4, 5, 5), (5, 6, 5), (5, 5, 4)].map(differs), [true; 3]);
+        let on_followers = |third| differs("StateFollower", third);
+        assert_eq!([(5, 5, 5), (5, 5, 9)].map(on_followers), [false; 2]);
+        assert_eq!([(4, 5, 5), (5, 6, 5), (5, 5, 4)].map(on_followers), [true; 3]);
+        // A node before v3.5.2 does not show whether it leads.
+        assert_eq!([(4, 5, 5), (5, 5, 4)].map(|third| differs("", third)), [true, false]);
     }
 }

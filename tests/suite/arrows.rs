@@ -350,7 +350,9 @@ fn every_extension_part_is_validated() {
             count += 1;
         }
     }
-    assert_eq!(count, list.matches("part::<").count() - list.matches("part::<T>").count());
+    // Two kinds of record can have the same part.
+    let listed = list.split("part::<").skip(1).filter_map(|it| it.split('>').next());
+    assert_eq!(count, BTreeSet::from_iter(listed.filter(|it| *it != "T")).len());
 }
 
 /// Released types cannot demand a permit, so this does.
