@@ -101,7 +101,9 @@ class Truth:
             keys = "Inode", "Size", "NLink"
             rows = (json.loads(line) for line in inodes.splitlines())
             shown = {str({key: row[key] for key in keys}) for row in rows}
-            return shown | set(re.findall(r"\{[^{}]*\}", dentries.decode()))
+            # Releases print a dentry's keys in different orders.
+            entries = (json.loads(it) for it in re.findall(r"\{[^{}]*\}", dentries.decode()))
+            return shown | {json.dumps(it, sort_keys=True) for it in entries}
 
         found = []
         for partition, hosts in self.lab.meta_partitions().items():
