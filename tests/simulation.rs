@@ -125,6 +125,7 @@ scenarios! {
     scenario_0030_an_outage_is_told,
     scenario_0031_two_nodes_are_slow_together,
     scenario_0032_a_leader_pauses_beside_a_go_leader,
+    scenario_0033_a_replica_is_added_after_a_failed_drain,
 }
 
 /// Too slow without optimisation; `cargo sim --profile sim` runs all scenarios.

@@ -135,12 +135,7 @@ impl Planner<'_> {
     fn leaving(&self, part: &Part<'_>, entry: &Entry) -> Result<Vec<Option<Replica>>, Obstacle> {
         let Some(faulty) = self.layout.faulty(part) else {
             return match entry.cause {
-                Cause::MoreReplicas if part.is_whole() => Ok(vec![None]),
-                Cause::MoreReplicas
-                    if part.is_sound() && part.count > part.volume.dp_replica_num.into() =>
-                {
-                    Ok(vec![None])
-                }
+                Cause::MoreReplicas if part.may_change_count() => Ok(vec![None]),
                 Cause::TooFewReplicas if part.may_grow && part.works() => Ok(vec![None]),
                 _ if part.may_move() => Ok(part.replicas.iter().copied().map(Some).collect()),
                 _ if part.is_whole() && part.count == 1 => Err(Obstacle::SingleReplica),

@@ -54,7 +54,9 @@ pub(super) struct Part<'a> {
     pub count: usize,
     /// Nothing of an operation or a scrub is left on it.
     pub is_plain: bool,
-    /// It may gain a replica: at most a queued move or a scrub's findings are on it.
+    /// Its replica count may change: at most the mark of a failed decommission is on it.
+    pub may_resize: bool,
+    /// It may gain a missing replica: a queued move or a scrub's findings are no obstacle either.
     pub may_grow: bool,
 }
 
@@ -81,13 +83,15 @@ impl Part<'_> {
         self.healthy() == self.replicas.len() && self.leader().is_some()
     }
 
-    pub fn is_sound(&self) -> bool {
-        self.is_plain && self.works()
-    }
-
     /// It can afford a move that is no repair.
     pub fn is_whole(&self) -> bool {
-        self.is_sound() && self.replicas.len() >= self.count
+        self.is_plain && self.works() && self.replicas.len() >= self.count
+    }
+
+    /// Missing replicas are healed before the count rises.
+    pub fn may_change_count(&self) -> bool {
+        let is_lowered = self.count > self.volume.dp_replica_num.into();
+        self.may_resize && self.works() && (is_lowered || self.replicas.len() >= self.count)
     }
 
     /// A single replica takes no writes while it is copied, so it moves only on request.
@@ -124,9 +128,13 @@ impl<'a> Layout<'a> {
                 // A failed addition leaves its flag, which as in v3.5.3 blocks only the next request.
                 let is_left_over = dp.restore_replica == RestoreReplica::FORBIDDEN
                     && !state.moves.contains_key(&key);
-                let is_unmarked = dp.decommission_status == DecommissionStatus::INITIAL
+                let is_unmarked = dp.decommission_status == DecommissionStatus::INITIAL;
+                let has_failed = dp.decommission_status == DecommissionStatus::FAIL
+                    && !state.moves.contains_key(&key);
+                let is_at_rest = (is_unmarked || has_failed)
                     && (dp.restore_replica == RestoreReplica::STOP || is_left_over)
                     && !dp.is_recover;
+                let may_resize = is_at_rest && !state.damage.contains_key(&id);
                 Part {
                     key,
                     volume: state.volumes.get(&dp.vol_id)?,
@@ -134,8 +142,9 @@ impl<'a> Layout<'a> {
                     size: size_of(cluster, id),
                     replicas: self.replicas(&**dp, |host| dp.disk_on(host).unwrap_or_default())?,
                     count: dp.replica_num.into(),
-                    is_plain: is_unmarked && !state.damage.contains_key(&id),
-                    may_grow: is_unmarked
+                    is_plain: may_resize && is_unmarked,
+                    may_resize,
+                    may_grow: is_at_rest
                         || state.moves.get(&key).is_some_and(|mv| mv.phase == Phase::Waiting),
                 }
             }
@@ -150,6 +159,7 @@ impl<'a> Layout<'a> {
                     replicas: self.replicas(&**mp, |_| "")?,
                     count: mp.replica_num.into(),
                     is_plain,
+                    may_resize: is_plain,
                     may_grow: is_plain,
                 }
             }

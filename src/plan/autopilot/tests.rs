@@ -4,8 +4,9 @@ use super::*;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::limits::GIB;
 use crate::model::{
-    BalancePlan, Brake, ClusterValue, Damage, DataNode, DataPartition, Finding, GroupVersion,
-    MediaType, Move, PartitionKind, PastMove, Phase, ReplicaDisk, Restored, Task, Volume,
+    BalancePlan, Brake, ClusterValue, Damage, DataNode, DataPartition, DecommissionStatus, Finding,
+    GroupVersion, MediaType, Move, PartitionKind, PastMove, Phase, ReplicaDisk, Restored, Task,
+    Volume,
 };
 use crate::reports::Reports;
 use crate::wire::report::{DiskStat, MetaPartitionReport};
@@ -269,6 +270,20 @@ fn a_missing_host_is_added_after_the_wait() {
     assert_eq!(lab.run(9), []);
     let moves: Vec<_> = lab.run(3).into_iter().map(|it| (it.cause, it.from, it.to)).collect();
     assert_eq!(moves, [(Cause::TooFewReplicas, String::new(), node(3))]);
+}
+
+#[test]
+fn a_failed_decommission_blocks_no_change_of_the_number_of_replicas() {
+    use Cause::{MoreReplicas, TooFewReplicas};
+    for (count, cause) in [(3, TooFewReplicas), (2, MoreReplicas)] {
+        let mut lab = Lab::with(3, 0, Duty::Heal);
+        lab.place(7, &[1, 2].map(node));
+        let dp = DataPartition::clone(&lab.world.state.data_partitions[&PartitionId(7)]);
+        let decommission_status = DecommissionStatus::FAIL;
+        lab.world.put(DataPartition { replica_num: count, decommission_status, ..dp });
+        let causes = Vec::from_iter(lab.run(12).into_iter().map(|it| it.cause));
+        assert_eq!(causes.first(), Some(&cause));
+    }
 }
 
 #[test]

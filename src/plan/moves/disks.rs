@@ -8,6 +8,7 @@ use crate::ids::PartitionId;
 use crate::liveness::Liveness;
 use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, PartitionKind,
+    Task,
 };
 use crate::mutants::mutant;
 use crate::reports::Reports;
@@ -50,7 +51,10 @@ impl Tally {
             let count = tally.counts.entry(key).or_default();
             count.left += 1;
             count.paused += usize::from(dp.decommission_status == DecommissionStatus::PAUSE);
-            count.failed += usize::from(has_failed(state, dp));
+            // An addition overwrites the status of a failed decommission while it runs.
+            let mv = state.moves.get(&(PartitionKind::Data, dp.partition_id));
+            let is_adding = mv.is_some_and(|it| it.task == Task::Add);
+            count.failed += usize::from(has_failed(state, dp) || is_adding);
         }
         for (_, it) in Displaced::all(state) {
             let count = tally

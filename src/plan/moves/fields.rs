@@ -6,12 +6,15 @@
 use super::attempts::Paused;
 use super::movable::{is_relieved, Stamp};
 use super::origin::Origin;
+use super::precedence::ADOPTED;
 use super::{MoveChange, ROLLBACKS_MAX};
 use crate::model::{
     DataPartition, DecommissionDisk, DecommissionStatus as Status, DecommissionStatusRecord,
     DecommissionType, Ending, Move, Phase, RestoreReplica, Task,
 };
 use crate::wire::reply::ApiError;
+
+const FAILED_BEFORE_ADDITION: &str = "it failed before a replica was added: request it again";
 
 /// Sets the fields that follow the course of a move.
 pub fn derive(dp: &mut DataPartition, mv: &Move) {
@@ -119,6 +122,15 @@ pub(super) fn ended(
                 (DecommissionType::INITIAL, Status::INITIAL);
             dp.decommission_status_update_records.clear();
             dp.is_recover = false;
+            if mv.actor == ADOPTED {
+                // v3.5.3 names a source for an added replica too.
+                dp.reset_decommission();
+            } else if !dp.decommission_src_addr.is_empty() {
+                // Its drain still counts the decommission that had failed before.
+                dp.decommission_error_message = FAILED_BEFORE_ADDITION.into();
+                dp.decommission_need_rollback_times = ROLLBACKS_MAX;
+                dp.decommission_status = Status::FAIL;
+            }
             // As in v3.5.3 the flag then blocks the next request until a reset.
             if ending == Ending::Failed && mv.leaves_flag() {
                 return;

@@ -20,6 +20,8 @@ use serde::{Deserialize, Serialize};
 /// The actors whose moves have a rank of their own.
 pub const RECOVER: &str = "/recover";
 pub const SCRUB_REPAIR: &str = "scrub repair";
+/// The actor of a move that a Go master has begun.
+pub const ADOPTED: &str = "adopted";
 
 /// The most urgent one is the highest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
