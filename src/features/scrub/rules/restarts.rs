@@ -56,14 +56,16 @@ impl Starts {
 pub(crate) struct Watch {
     /// When it noticed each recent restart.
     noticed: BTreeMap<String, Duration>,
-    /// The last partition that earlier leaders have created.
+    /// The last partition that is older than this leader's watch.
     inherited: Option<Option<PartitionId>>,
 }
 
 impl Watch {
-    /// To be called when the term begins.
+    /// To be called from the beginning of the term. Below the group version for scrubs, no restart is recorded.
     pub fn begin(&mut self, cluster: &Cluster<'_>) {
-        self.inherited.get_or_insert(last_partition(cluster));
+        if self.inherited.is_none() || !cluster.state.verifies() {
+            self.inherited = Some(last_partition(cluster));
+        }
     }
 
     /// Brings both parts of the record up to date.
@@ -237,6 +239,19 @@ mod tests {
         (stage.3, stage.4) = Default::default();
         stage.after(0, &[1, 1, 1]);
         assert!(stage.4.due(&stage.1).unwrap().deep);
+    }
+
+    #[test]
+    fn a_partition_from_before_the_group_version_has_an_unknown_past() {
+        let (mut world, mut watch) = (World::one_zone(3), Watch::default());
+        world.put(crate::model::GroupVersion { version: 2, ..Default::default() });
+        watch.begin(&world.view());
+        let volume = world.volume(1);
+        let dp = DataPartition::clone(&world.data_partition(&volume, 7));
+        watch.begin(&world.view());
+        let mut stage = Stage(world, dp, watch, Starts::default(), Overdue::default());
+        stage.after(0, &[1, 1, 1]);
+        assert!(stage.4.joint_restarts(&stage.1).next().is_some());
     }
 
     #[test]
