@@ -83,7 +83,7 @@ fn route(command: &str) -> Result<Option<(String, bool)>, Violation> {
         }
         ["scrub", "--repair", "--wait"] => change("/scrub/start?repair=true&format=json".into()),
         ["scrub", "--repair", "--wait", "--partition", id] => {
-            change(format!("/scrub/start?repair=true&partition={id}&format=json"))
+            change(format!("/scrub/start?repair=true&id={id}&format=json"))
         }
         // Both are for nodes that are known to be gone, which this operator cannot tell.
         ["recover", ref nodes @ ..] => {
