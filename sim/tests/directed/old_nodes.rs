@@ -188,16 +188,23 @@ fn an_open_file_makes_the_old_replica_leave_first_and_keep_a_backup() {
     }
 }
 
+/// Turns to a partition of the new volume `few`, on old nodes.
+async fn with_replicas(it: OnPartition, count: usize) -> OnPartition {
+    run(&it, &it.cluster.fleet().addrs(), V3_5_0).await;
+    let replicas = format!("replicaNum={count}&followerRead=true");
+    it.ask(&format!("/admin/createVol?name=few&owner=alice&capacity=10&{replicas}")).await;
+    it.pass(20).await;
+    let state = led(&it.cluster).await.1;
+    let dp = state.data_partitions.values().find(|it| it.hosts.len() == count).unwrap();
+    OnPartition { id: dp.partition_id.0, ..it }
+}
+
 #[test]
 fn the_only_replica_stays_on_an_old_node() {
     on_single_master(AGED, |it| async move {
-        it.ask("/admin/createVol?name=one&owner=alice&capacity=10&replicaNum=1&followerRead=true")
-            .await;
-        run(&it, &it.cluster.fleet().addrs(), V3_5_1).await;
-        let state = led(&it.cluster).await.1;
-        let dp = state.data_partitions.values().find(|it| it.hosts.len() == 1).unwrap();
+        let it = with_replicas(it, 1).await;
         let request =
-            format!("/dataPartition/decommission?id={}&addr={}", dp.partition_id, dp.hosts[0]);
+            format!("/dataPartition/decommission?id={}&addr={}", it.id, it.hosts().await[0]);
         assert_says(&it, &request, "only replica of a data partition needs CubeFS v3.5.2").await;
     });
 }
@@ -287,15 +294,8 @@ fn a_missing_replica_is_added_at_the_first_attempt() {
 #[test]
 fn a_refusal_that_an_old_follower_hides_deletes_no_replica() {
     on_single_master(AGED, |it| async move {
-        run(&it, &it.cluster.fleet().addrs(), V3_5_0).await;
-        it.ask("/admin/createVol?name=two&owner=alice&capacity=10&replicaNum=2&followerRead=true")
-            .await;
-        it.pass(20).await;
-        let state = led(&it.cluster).await.1;
-        let id =
-            state.data_partitions.values().find(|it| it.hosts.len() == 2).unwrap().partition_id.0;
-        let it = OnPartition { id, ..it };
-        let (fleet, hosts) = (it.cluster.fleet(), it.hosts().await);
+        let it = with_replicas(it, 2).await;
+        let (fleet, id, hosts) = (it.cluster.fleet(), it.id, it.hosts().await);
         let leader = fleet.leader_of(Kind::Data, id).unwrap();
         let from = hosts.iter().find(|it| **it != leader).unwrap();
         it.ask(&format!("/dataPartition/decommission?id={id}&addr={from}")).await;
@@ -312,15 +312,9 @@ fn a_refusal_that_an_old_follower_hides_deletes_no_replica() {
 #[test]
 fn a_replica_that_was_the_only_one_is_kept_for_its_open_files() {
     on_single_master(AGED, |it| async move {
-        it.ask("/admin/createVol?name=one&owner=alice&capacity=10&replicaNum=1&followerRead=true")
-            .await;
-        run(&it, &it.cluster.fleet().addrs(), V3_5_1).await;
-        let state = led(&it.cluster).await.1;
-        let id =
-            state.data_partitions.values().find(|it| it.hosts.len() == 1).unwrap().partition_id.0;
-        let it = OnPartition { id, ..it };
-        let first = it.hosts().await.remove(0);
-        it.ask("/vol/update?name=one&authKey=6384e2b2184bcbf58eccf10ca7a6563c&replicaNum=2&followerRead=true").await;
+        let it = with_replicas(it, 1).await;
+        let (id, first) = (it.id, it.hosts().await.remove(0));
+        it.ask("/vol/update?name=few&authKey=6384e2b2184bcbf58eccf10ca7a6563c&replicaNum=2&followerRead=true").await;
         it.find(false, |state| {
             (state.moves.is_empty()
                 && state.data_partitions_on(&first).all(|dp| dp.hosts.len() > 1))
