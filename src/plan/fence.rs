@@ -92,7 +92,8 @@ pub fn hides_replica_behind_fence(state: &State, dp: &DataPartition) -> bool {
 /// the fence makes them drop the partition.
 pub fn is_needed_to_hide(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
     is_needed(cluster.reports, &dp.hosts)
-        || (local_clients::exist(cluster) && !mutant!("hiding a replica surprises local clients"))
+        || (local_clients::exist(cluster, dp)
+            && !mutant!("hiding a replica surprises local clients"))
 }
 
 /// The list for clients. Without a raft leader they read only if a majority of the list responds, so each

@@ -2,7 +2,8 @@
 //!
 //! Such a client of v3.5.3 writes only to partitions whose first host is on its machine, while it has one. A moving partition
 //! creates its extents but refuses its appends, so the client does not drop it, and all retries fail. The partition must
-//! therefore leave the client's view before it moves.
+//! therefore leave the client's view before it moves. The same holds for any client of a volume with the selector `kfaster`,
+//! which writes only to its fastest partitions.
 
 use crate::cluster::Cluster;
 use crate::copies::hides_replica;
@@ -16,6 +17,7 @@ use crate::waits::Reason;
 use crate::writes::{takes_new_data, Budgets};
 use serde::{Deserialize, Serialize};
 
+const FASTEST_SELECTOR: &str = "kfaster";
 const STORED_EVERY_SECS: u64 = 3_600;
 const REMEMBERED_SECS: u64 = 86_400;
 
@@ -38,8 +40,12 @@ pub fn is_news(state: &State, ip: &str, wall_secs: i64) -> bool {
     state.has_data_node_on(ip) && !is_seen_within(state, STORED_EVERY_SECS, wall_secs)
 }
 
-pub(crate) fn exist(cluster: &Cluster<'_>) -> bool {
+/// Some client may keep choosing this partition.
+pub(crate) fn exist(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
+    let volume = cluster.state.volumes.get(&dp.vol_id);
     is_seen_within(cluster.state, REMEMBERED_SECS, cluster.wall_secs)
+        || (volume.is_some_and(|it| it.dp_selector_name.trim() == FASTEST_SELECTOR)
+            && !mutant!("all clients choose partitions at random"))
 }
 
 /// # Errors
@@ -49,7 +55,7 @@ pub(crate) fn have_left(
     budgets: &Budgets,
     dp: &DataPartition,
 ) -> Result<(), Reason> {
-    let exist = exist(cluster) && !mutant!("a move surprises local clients");
+    let exist = exist(cluster, dp) && !mutant!("a move surprises local clients");
     let Some(volume) = cluster.state.volumes.get(&dp.vol_id).filter(|_| exist) else {
         return Ok(());
     };

@@ -8,6 +8,7 @@ use super::volume::VolView;
 use crate::go::List;
 use crate::model::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{DataPartition, MetaPartition, PartitionStatus, Volume, VolumeType};
+use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::{hosts_in_view, is_withheld};
 use crate::plan::steering::Detour;
@@ -133,7 +134,9 @@ pub(super) fn data_partition_view(
         return None;
     }
     let mut seen = data_partition::assess(cluster, p, facts);
-    if seen.status == PartitionStatus::READ_WRITE && detour.bypasses(p) {
+    // Clients would write to a discarded partition, and then refuse to read from it.
+    let is_discarded = p.is_discard && !mutant!("clients avoid discarded partitions");
+    if seen.status == PartitionStatus::READ_WRITE && (is_discarded || detour.bypasses(p)) {
         seen.status = PartitionStatus::READ_ONLY;
     }
     let media = p.effective_media_type(cluster.rules.legacy_media_type);

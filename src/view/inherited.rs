@@ -12,6 +12,9 @@ use crate::plan::life::Life;
 use crate::plan::partition::{has_unheard_hosts, life, Partition};
 use std::collections::BTreeMap;
 
+/// A client tries 32 partitions before it fails a write.
+const GUESSES_MAX: usize = 30;
+
 /// Returns whether anything was taken from `old`.
 pub fn data_partitions(
     cluster: &Cluster<'_>,
@@ -38,7 +41,19 @@ pub fn data_partitions(
     views.iter_mut().filter_map(complete).count() > 0
 }
 
-/// The same for meta partitions. Their leader comes with what it counted.
+/// Offers only the newest of the partitions whose state nothing has shown yet. Older ones are likelier to be on full disks.
+pub(crate) fn limit_guesses(cluster: &Cluster<'_>, views: &mut [DataPartitionResponse]) {
+    let is_guess = |view: &&mut DataPartitionResponse| {
+        let record = cluster.state.data_partitions.get(&PartitionId(view.partition_id));
+        view.status == PartitionStatus::READ_WRITE.0
+            && record.is_some_and(|it| has_unheard_hosts(cluster, &**it))
+    };
+    for view in views.iter_mut().rev().filter(is_guess).skip(GUESSES_MAX) {
+        view.status = PartitionStatus::READ_ONLY.0;
+    }
+}
+
+/// As [`data_partitions`]. The leader of a meta partition comes with what it counted.
 pub fn meta_partitions(
     cluster: &Cluster<'_>,
     views: &mut [MetaPartitionView],

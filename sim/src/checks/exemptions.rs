@@ -50,7 +50,7 @@ pub const ALL: [(Exemption, &str); 19] = [
         "G11 to G13, P6 to P8: a choice just after a change of nodes or settings",
     ),
     (Exemption::Adoption, "G2 to G5, G7, A11: restored records that adoption has not completed"),
-    (Exemption::Condemned, "T7: a replica that a scrub has condemned"),
+    (Exemption::Condemned, "T7: a replica that a scrub has condemned, or a Go master has expelled"),
     (Exemption::StalledCopy, "P5: an earlier move whose partition has no quorum"),
     (Exemption::NoEvidence, "T6, T11, T12: damage that no reachable node could show"),
     (

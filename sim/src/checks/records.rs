@@ -272,6 +272,9 @@ impl Records {
             let mut unlike = vec!["it was not there".to_owned()];
             // Clients are not told of a host that is unverified or condemned.
             let is_for_clients = *kind == Kind::DataPartition && record.get("Epoch").is_some();
+            if is_for_clients && record["IsDiscard"] == true && record["Status"] == 2 {
+                return violation(format!("clients may write to discarded data partition {name}"));
+            }
             let hidden = if is_for_clients { self.hidden(&name, *from, *to) } else { vec![] };
             for version in alive {
                 unlike = differences(*kind, &version.record, record, &hidden);

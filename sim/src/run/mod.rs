@@ -23,9 +23,11 @@ mod setup;
 
 // The folders group files by subject; they are not part of a module's path.
 #[cfg(madsim)]
+pub use clients::mount;
+#[cfg(madsim)]
 use clients::{
-    advice, backups, client, hostile, intruder, modeller, mount, operator, owner, prober, reader,
-    tenant, transactions, user, writer,
+    advice, backups, client, hostile, intruder, modeller, operator, owner, prober, reader, tenant,
+    transactions, user, writer,
 };
 pub use clients::{caller, history, moving, routes};
 use clients::{graphql, request};

@@ -11,6 +11,7 @@ mod forwarding;
 mod late_effects;
 mod masters;
 mod meta_moves;
+mod mounts;
 mod nodes;
 mod old_nodes;
 mod overload;

@@ -250,3 +250,23 @@ fn rot_on_all_replicas_is_known_until_it_is_overwritten() {
         assert_eq!(scrub(&it, "&deep=true").await["Ok"], true);
     });
 }
+
+#[test]
+fn damage_beyond_the_listed_findings_keeps_its_replica_condemned() {
+    on_partition(AGED, |it| async move {
+        cfs_master::limits::chosen::set(vec!["findings_listed".to_owned()]);
+        while it.write(Write::Append).await {}
+        let (fleet, hosts) = (it.cluster.fleet(), it.hosts().await);
+        let (good, bad) = (&hosts[0], &hosts[2]);
+        let repair = |extent| fleet.copy_extent([good, bad], it.id, extent);
+        (1_025..=1_027).for_each(|extent| fleet.damage(bad, it.id, extent, Damage::Stale(0)));
+        assert_eq!(found(&scrub(&it, "&deep=true").await).as_array().unwrap().len(), 2);
+        (1_025..=1_026).for_each(repair);
+        it.pass(200).await;
+        let left = found(&it.ask("/scrub/status").await);
+        assert_eq!(left, json!([[1_027, "differs", [bad], true]]), "it is acquitted");
+        repair(1_027);
+        it.pass(200).await;
+        assert_eq!(found(&it.ask("/scrub/status").await), json!([]));
+    });
+}

@@ -107,6 +107,8 @@ limits! {
     partitions_per_piece: usize = 256, small: 2;
     /// A new leader's first reports change every volume all the time. It checks so many data partitions a second for them.
     first_checked_a_second: usize = 10_000, small: 1;
+    /// Findings that are stored for a data partition. Of further ones only the extent is stored.
+    findings_listed: usize = 16, small: 2;
 }
 
 /// Those that are small in this thread.

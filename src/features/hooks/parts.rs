@@ -3,7 +3,7 @@
 
 use super::diagnostics::rules::health::Muted;
 use super::scrub::rules::{restarts::Starts, window::Windows};
-use super::scrub::run::findings::Proven;
+use super::scrub::run::findings::{Proven, Unlisted};
 use crate::master::rights::RelaysBrowsers;
 use crate::model::own::Handover;
 use crate::model::record::Extension;
@@ -31,7 +31,7 @@ type Check = fn(&Extra) -> Result<(), Unreadable>;
 
 const AUTOPILOT: &[Check] =
     &[part::<Handover>, part::<Kept>, part::<LastSeen>, part::<LastSizes>, part::<Marks>];
-const DAMAGE: &[Check] = &[part::<Fence>, part::<Proven>];
+const DAMAGE: &[Check] = &[part::<Fence>, part::<Proven>, part::<Unlisted>];
 const LEFTOVER: &[Check] = &[part::<Undoable>];
 const MOVE: &[Check] = &[
     part::<Fence>,

@@ -212,14 +212,19 @@ impl Cached {
             (Prepared::filled(&frame, &[("DataPartitions", &items)]), None)
         } else {
             let Some(mut view) = client::data_partitions(&cluster, volume) else { return };
+            let mut has_old_view = false;
             let inherited =
                 inherit(master, &cluster, (PartitionKind::Data, id), |old: DataPartitionsView| {
+                    has_old_view = true;
                     inherited::data_partitions(
                         &cluster,
                         &mut view.data_partitions,
                         old.data_partitions,
                     )
                 });
+            if !has_old_view && !mutant!("unreported partitions have room") {
+                inherited::limit_guesses(&cluster, &mut view.data_partitions);
+            }
             if reports.presumes(moment.now)
                 && view.data_partitions.iter().all(|it| it.status != PartitionStatus::READ_WRITE.0)
             {

@@ -39,6 +39,9 @@ type View<'a> = MoveOf<'a, DataPartition>;
 /// The next step of a move that is not cancelled.
 pub(super) fn action(view: &View<'_>, dp: &DataPartition) -> Action {
     match view.mv.phase {
+        _ if gate::was_removed_by_go(&view.cluster, dp, view.mv) => {
+            Action::Change(MoveChange::Left)
+        }
         Phase::Waiting => waiting(view, dp),
         Phase::Leaving => leaving::next(view, dp),
         Phase::Joining => joining(view, dp),

@@ -5,18 +5,19 @@
 //! * One that cannot be read leaves unless findings, sizes or restarts say that it may have more than they.
 //! * An operator's force replaces that evidence, but never removes the last healthy replica.
 
-use super::allowed::{healthy_replica_is_left, is_outside_group};
+use super::allowed::{healthy_replica_is_left, is_healthy, is_outside_group};
 use super::movable::is_relieved;
 use super::precedence::is_automatic;
+use super::precedence::ADOPTED;
 use super::Ask;
 use crate::autopilot::{record_of, LastSizes};
 use crate::backups::{Retention, Undoable};
 use crate::cluster::Cluster;
-use crate::copies::{holds_only_right_version, may_hold_only_version};
+use crate::copies::{holds_only_right_version, may_hold_only_version, VIEWS_RENEWED_SECS};
 use crate::fence::Fence;
 use crate::life::Life;
 use crate::model::record::Extension;
-use crate::model::{DataPartition, Duty, Leftover, Move, Task};
+use crate::model::{DataPartition, Duty, Leftover, Move, Phase, Task};
 use crate::mutants::mutant;
 use crate::origins::{is_pair_with_copy, was_single, Origins};
 use crate::overdue::Overdue;
@@ -139,6 +140,34 @@ impl Permit {
     }
 }
 
+/// A Go master has removed the old replica from the raft group, and has stopped before it stored that. The replica
+/// still serves reads, but gets no overwrites.
+pub(super) fn was_removed_by_go(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
+    let has_healthy_heir = || {
+        dp.hosts.iter().any(|host| *host != mv.from && is_healthy(cluster, dp, host))
+            && permit(cluster, dp, &mv.from, Basis::Absent).is_ok()
+    };
+    mv.actor == ADOPTED
+        && !matches!(mv.phase, Phase::Leaving | Phase::Deleting)
+        && dp.has_host(&mv.from)
+        && is_outside_group(cluster, dp, &mv.from)
+        && (has_healthy_heir() || has_sole_heir(cluster, dp, mv))
+        && !mutant!("a Go master stores a removal at once")
+}
+
+/// The new replica is the whole raft group, so nothing can verify it. The fence has stopped the appends that
+/// bypass it, and its node has copied the last ones.
+fn has_sole_heir(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
+    let [old, new] = [&mv.from, &mv.to.addr].map(|it| dp.replica(cluster.reports, it));
+    let has_all = old
+        .zip(new)
+        .is_some_and(|(old, new)| new.is_repaired() && new.contents.used >= old.contents.used);
+    has_all
+        && dp.hosts.len() == 2
+        && Fence::of(mv).is_on
+        && cluster.wall_secs.saturating_sub(mv.asked) >= 2 * VIEWS_RENEWED_SECS
+}
+
 fn is_forced(mv: &Move) -> bool {
     mv.extra.part::<Forced>().0 || (mv.raft_force && !is_automatic(mv))
 }
@@ -252,6 +281,7 @@ pub fn retention(state: &State, dp: &DataPartition, mv: &Move) -> Option<Retenti
     // A copy of the only other replica cannot prove that one right.
     let others = dp.hosts.iter().filter(|it| **it != mv.from && **it != mv.to.addr).count();
     let may_have_more = others == 1
+        || mv.phase != Phase::Leaving
         || is_pair_with_copy(state, dp)
         || mv.raft_force
         || is_forced(mv)

@@ -16,7 +16,7 @@ pub(super) mod intruder;
 #[cfg(madsim)]
 pub(super) mod modeller;
 #[cfg(madsim)]
-pub(super) mod mount;
+pub mod mount;
 pub mod moving;
 #[cfg(madsim)]
 mod open_file;

@@ -71,6 +71,7 @@ impl Mount {
         let class = volume["VolStorageClass"].as_u64().unwrap_or_default();
         let stream = Stream::new(self.stream.next_u64(), &["selector"]);
         let mut selector = Selector::new(class, own["Ip"].as_str().unwrap_or_default(), stream);
+        selector.takes_fastest = volume["DpSelectorName"] == "kfaster";
         selector.refresh(self.view().await?);
         tally::count("mount/starts");
         Ok(Mounted {

@@ -1,4 +1,4 @@
-//! How a mount of v3.5.3 chooses the data partition for a new file, with its default selector and retries.
+//! How a mount of v3.5.3 chooses the data partition for a new file, with its selectors and retries.
 
 use crate::nodes::Fleet;
 use crate::world::entropy::Stream;
@@ -25,13 +25,21 @@ pub struct Selector {
     class: u64,
     /// The IP address of its machine, with a colon.
     machine: String,
+    /// The selector is `kfaster` with its smallest share. Lower IDs count as faster.
+    pub takes_fastest: bool,
     pub partitions: Vec<Partition>,
     stream: Stream,
 }
 
 impl Selector {
     pub fn new(class: u64, ip: &str, stream: Stream) -> Self {
-        Self { class, machine: format!("{ip}:"), partitions: Vec::new(), stream }
+        Self {
+            class,
+            machine: format!("{ip}:"),
+            takes_fastest: false,
+            partitions: Vec::new(),
+            stream,
+        }
     }
 
     /// A view without a writable partition is ignored. The list shrinks by at most a third.
@@ -77,6 +85,12 @@ impl Selector {
 
     /// The first suitable one from a random position. Those whose first host is on its machine go first.
     fn choose(&mut self, down: &BTreeSet<String>) -> Option<Partition> {
+        let is_suitable = |it: &&Partition| {
+            it.media_type == self.class && !it.hosts.iter().any(|it| down.contains(it))
+        };
+        if self.takes_fastest {
+            return self.partitions.iter().filter(is_suitable).min_by_key(|it| it.id).cloned();
+        }
         let local = self
             .partitions
             .iter()
@@ -84,10 +98,7 @@ impl Selector {
         [Vec::from_iter(local), Vec::from_iter(&self.partitions)].into_iter().find_map(|all| {
             let start = self.stream.below(all.len().max(1) as u64) as usize;
             let mut all = all.iter().copied().cycle().skip(start).take(all.len());
-            all.find(|it| {
-                it.media_type == self.class && !it.hosts.iter().any(|it| down.contains(it))
-            })
-            .cloned()
+            all.find(is_suitable).cloned()
         })
     }
 }

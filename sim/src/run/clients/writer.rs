@@ -3,7 +3,7 @@
 
 use crate::checks::exemptions::Exemption;
 use crate::checks::{copies, Violation};
-use crate::nodes::{Fleet, Write};
+use crate::nodes::{Fleet, Kind, NodeView, Write};
 use crate::world::entropy::Stream;
 use cfs_master::ids::PartitionId;
 use cfs_master::internal::plan::fence;
@@ -38,7 +38,7 @@ struct Followed {
     /// The replicas that counted as complete at the last look.
     counted: Vec<String>,
     moved_at: Duration,
-    /// Replicas that a scrub has condemned, which may leave before their replacement is complete.
+    /// Replicas that a scrub has condemned or a Go master has expelled, which may leave before their replacement is complete.
     condemned: BTreeSet<String>,
     log: Option<Log>,
 }
@@ -60,9 +60,18 @@ impl Followed {
             log: has_log.then(log),
             counted,
             moved_at: now,
-            condemned: BTreeSet::new(),
+            condemned: was_expelled(fleet, mv).then(|| mv.from.clone()).into_iter().collect(),
         }
     }
+}
+
+/// The old replica of an inherited move has left the raft group already.
+fn was_expelled(fleet: &Fleet, mv: &Move) -> bool {
+    let lacks_it = |node: &NodeView| {
+        let part = node.parts.get(&mv.partition.0).filter(|_| node.kind == Kind::Data);
+        part.is_some_and(|it| it.peers.iter().all(|peer| peer.addr != mv.from))
+    };
+    mv.actor == "adopted" && fleet.dump().iter().any(lacks_it)
 }
 
 fn is_fenced(state: &State, (kind, id): PartitionKey) -> bool {
@@ -177,9 +186,14 @@ impl Writer {
                 let is_written = !is_idle && fleet.write(wall, id.0, &it.view.0, write, draw);
                 self.written += u64::from(is_written && mv.is_some());
             }
-            // Beside a log, the verdict stands only after the last poll.
+            // A log bypasses the fence, and so do old views if a replaced node returns. The verdict then stands
+            // only after the last poll.
+            let may_be_bypassed = |mv: &Move| {
+                let is_back = || fleet.serves(&mv.from, id.0);
+                it.log.is_some() || (is_fenced && mv.task == Task::Replace && is_back())
+            };
             let verified =
-                verifying.filter(|mv| copies::is_declared_verified(mv) && it.log.is_none());
+                verifying.filter(|mv| copies::is_declared_verified(mv) && !may_be_bypassed(mv));
             let judged =
                 Vec::from_iter(counted.iter().chain(verified.map(|it| &it.to.addr)).cloned());
             copies::are_complete(*key, &judged, |kind, host| {

@@ -10,7 +10,9 @@ use cfs_master::wire::peer::Peer;
 /// What v3.5.3 does one after the other. It may have stopped after any of them.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Step {
-    /// The old replica leaves raft group and record.
+    /// The old replica leaves the raft group.
+    Expel,
+    /// It leaves the record.
     Leave,
     Delete,
     /// The new one joins raft group and record.
@@ -20,9 +22,11 @@ enum Step {
 }
 
 /// Three replicas: the old one goes first.
-const OF_THREE: [Step; 5] = [Step::Leave, Step::Delete, Step::Join, Step::Create, Step::Repair];
+const OF_THREE: [Step; 6] =
+    [Step::Expel, Step::Leave, Step::Delete, Step::Join, Step::Create, Step::Repair];
 /// One or two replicas: the new one comes first.
-const OF_FEWER: [Step; 5] = [Step::Join, Step::Create, Step::Repair, Step::Leave, Step::Delete];
+const OF_FEWER: [Step; 6] =
+    [Step::Join, Step::Create, Step::Repair, Step::Expel, Step::Leave, Step::Delete];
 
 /// Begins the decommission of a replica, and stops it after a drawn step. `may_move` says whether
 /// a replica may go from one node to another.
@@ -77,7 +81,7 @@ fn status(stream: &mut Stream, done: &[Step]) -> DecommissionStatus {
     let mut may_be = vec![DecommissionStatus::PAUSE];
     may_be.push(match done.len() {
         0 => DecommissionStatus::MARKED,
-        5 => DecommissionStatus::SUCCESS,
+        6 => DecommissionStatus::SUCCESS,
         _ if is_created => DecommissionStatus::RUNNING,
         _ => DecommissionStatus::PREPARE,
     });
@@ -98,8 +102,11 @@ fn take(step: Step, record: &mut DataPartition, nodes: &mut [NodeView], from: &s
             record.hosts.retain(|host| host != from);
             record.peers.retain(|peer| peer.addr != from);
             record.replicas.retain(|replica| replica.addr != from);
-            let others = nodes.iter_mut().filter(|node| node.addr != from);
-            others.filter_map(|node| node.parts.get_mut(&id)).for_each(|part| {
+        }
+        Step::Expel => {
+            record.special_replica_decommission_step =
+                4 * u32::from(record.has_special_replica_num());
+            nodes.iter_mut().filter_map(|node| node.parts.get_mut(&id)).for_each(|part| {
                 part.hosts.retain(|host| host != from);
                 part.peers.retain(|peer| peer.addr != from);
             });

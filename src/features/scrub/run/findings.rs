@@ -4,6 +4,7 @@ pub use super::condemned::act;
 use super::examine::{is_same_page, lacking, Absence, Examiner};
 use crate::features::scrub::rules::FINDINGS_MAX;
 use crate::ids::PartitionId;
+use crate::limits;
 use crate::marks::Branch;
 use crate::master::moves::repairing::protect_hidden;
 use crate::master::moves::replica_meta::changes_members;
@@ -11,8 +12,10 @@ use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::record::Extension;
 use crate::model::{Damage, DataPartition, Finding, FindingKind, Key};
+use crate::mutants::mutant;
 use crate::plan::fence::{self, Fence};
 use crate::wire::reply::ApiError;
+use rangemap::RangeSet;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -40,16 +43,30 @@ pub(super) fn is_proven(damage: &Damage) -> bool {
 /// The hosts and stored CRCs by which each uncertain finding of a partition was last judged.
 pub(crate) type Judged = BTreeMap<u64, Vec<(String, u32)>>;
 
-/// Keeps [`FINDINGS_MAX`]: first one of each sort, because those decide what may be removed.
-fn limit(findings: &mut Vec<Finding>) {
+/// Part of a [`Damage`]: the extents whose findings had no room. They are read again when others end.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Unlisted(RangeSet<u64>);
+
+impl Extension for Unlisted {
+    const NAME: &'static str = "unlisted";
+}
+
+/// Findings of one sort have the same effect on what is hidden, and on what may be removed.
+fn sort_of(it: &Finding) -> (bool, bool, Vec<String>) {
+    (it.certain, it.kind == FindingKind::Missing, it.nodes.clone())
+}
+
+/// Keeps one of each sort, and then as many as have room. Returns the extents of the others.
+fn limit(findings: &mut Vec<Finding>) -> Vec<u64> {
     let (mut sorts, order) = (BTreeSet::new(), |it: &Finding| (!it.certain, it.extent));
     findings.sort_by_key(order);
-    let (first, rest): (Vec<_>, Vec<_>) = findings.drain(..).partition(|it| {
-        sorts.insert((it.certain, it.kind == FindingKind::Missing, it.nodes.clone()))
-    });
-    let room = FINDINGS_MAX.saturating_sub(first.len());
-    findings.extend(first.into_iter().chain(rest.into_iter().take(room)));
+    let (first, rest): (Vec<_>, Vec<_>) =
+        findings.drain(..).partition(|it| sorts.insert(sort_of(it)));
+    let (room, mut rest) =
+        (limits::findings_listed().saturating_sub(first.len()), rest.into_iter());
+    findings.extend(first.into_iter().chain(rest.by_ref().take(room)));
     findings.sort_by_key(order);
+    rest.map(|it| it.extent).collect()
 }
 
 /// Replaces the findings for which `is_outdated` holds. `repair`: the condemned replicas are to be
@@ -74,8 +91,9 @@ pub(super) async fn record_during_move(
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum By {
+enum By<'a> {
     Scrub { repair: bool },
+    Confirmation { unlisted_read: &'a [u64] },
     Move,
 }
 
@@ -84,7 +102,7 @@ async fn store(
     examined: &DataPartition,
     found: &[Finding],
     is_outdated: &(dyn Fn(&Finding) -> bool + Sync),
-    by: By,
+    by: By<'_>,
 ) -> Result<(), ApiError> {
     let repair = by == By::Scrub { repair: true };
     let (id, wall) = (examined.partition_id, master.env.wall().secs());
@@ -116,9 +134,23 @@ async fn store(
                     || (is_same_page(it, old) && (it.certain || !old.certain))
             })
         };
-        damage.findings.retain(|old| !is_outdated(old) && !is_replaced(old));
+        let Unlisted(mut unlisted) = damage.extra.part();
+        if let By::Confirmation { unlisted_read } = by {
+            unlisted_read.iter().for_each(|it| unlisted.remove(*it..it + 1));
+        }
+        damage.findings.retain(|old| !is_replaced(old));
+        let ended = Vec::from_iter(damage.findings.extract_if(.., |old| is_outdated(old)));
         damage.findings.extend(found.iter().cloned());
-        limit(&mut damage.findings);
+        // The last one of a sort also stands for those that are unlisted.
+        for old in ended.into_iter().filter(|_| !unlisted.is_empty()) {
+            if damage.findings.iter().all(|it| sort_of(it) != sort_of(&old)) {
+                damage.findings.push(old);
+            }
+        }
+        unlisted.extend(limit(&mut damage.findings).into_iter().map(|it| it..it + 1));
+        if !mutant!("findings without room are forgotten") {
+            damage.extra.set_part(&Unlisted(unlisted));
+        }
         let is_wanted =
             |host: &&String| damage.condemns(host) && (repair || damage.repairs.contains(host));
         damage.repairs = dp.hosts.iter().filter(is_wanted).cloned().collect();
@@ -263,6 +295,11 @@ async fn confirm(
             }
         }
     }
+    let Unlisted(unlisted) = state.damage.get(&id).map(|it| it.extra.part()).unwrap_or_default();
+    let is_due = !ended.is_empty() && examiner.has_listed_all();
+    let next = unlisted.into_iter().flatten().take(if is_due { FINDINGS_MAX } else { 0 });
+    let unlisted_read = &Vec::from_iter(next);
+    to_read.extend(unlisted_read.iter().filter_map(|it| Some((*it, lists.get(it)?))));
     let mut seen = examiner.read(&to_read).await?;
     suspect(master, id, seen.absences);
     seen.findings.extend(examiner.blame(to_judge).await?);
@@ -271,7 +308,9 @@ async fn confirm(
             seen.findings.extend(examiner.still_absent(listed, absence).await?);
         }
     }
-    record(master, &examiner.dp, &seen.findings, |old| ended.contains(&old), false).await?;
+    let (has_ended, by) =
+        (|old: &Finding| ended.contains(&old), By::Confirmation { unlisted_read });
+    store(master, &examiner.dp, &seen.findings, &has_ended, by).await?;
     master.live().features.scrubber.judged.insert(id, judged);
     Ok(())
 }
@@ -289,7 +328,7 @@ mod tests {
             ..Finding::default()
         };
         let mut all: Vec<_> = (0..40).map(|extent| finding(extent, extent < 39)).collect();
-        limit(&mut all);
+        assert_eq!(limit(&mut all), Vec::from_iter(15..39));
         assert_eq!((all.len(), all.last()), (FINDINGS_MAX, Some(&finding(39, false))));
     }
 }

@@ -47,6 +47,14 @@ fn step(
             (mv.repaired_from, mv.repaired_from_disk) = repaired_from.clone();
             first_phase(mv, dp, *old_first, stamp)
         }
+        // See `gate::was_removed_by_go`. The move goes on where it is.
+        MoveChange::Left if mv.phase != Phase::Leaving => {
+            take_off(dp, &mv.from);
+            *left = Some(Leftover { force: true, ..leftover(mv, &mv.from, true, stamp) });
+            mv.task = Task::Replace;
+            // The only replica can be neither compared nor rolled back.
+            return dp.hosts.iter().eq([&mv.to.addr]).then_some(Ending::Done);
+        }
         MoveChange::Left => {
             take_off(dp, &mv.from);
             let mut old = leftover(mv, &mv.from, stamp.in_doubt, stamp);
