@@ -44,7 +44,8 @@ pub fn is_news(state: &State, ip: &str, wall_secs: i64) -> bool {
 pub(crate) fn exist(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
     let volume = cluster.state.volumes.get(&dp.vol_id);
     is_seen_within(cluster.state, REMEMBERED_SECS, cluster.wall_secs)
-        || (volume.is_some_and(|it| it.dp_selector_name.trim() == FASTEST_SELECTOR)
+        || (volume
+            .is_some_and(|it| it.dp_selector_name.trim().eq_ignore_ascii_case(FASTEST_SELECTOR))
             && !mutant!("all clients choose partitions at random"))
 }
 

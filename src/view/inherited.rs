@@ -12,7 +12,7 @@ use crate::plan::life::Life;
 use crate::plan::partition::{has_unheard_hosts, life, Partition};
 use std::collections::BTreeMap;
 
-/// A client tries 32 partitions before it fails a write.
+/// A client tries 32 partitions of one medium before it fails a write.
 const GUESSES_MAX: usize = 30;
 
 /// Returns whether anything was taken from `old`.
@@ -48,8 +48,13 @@ pub(crate) fn limit_guesses(cluster: &Cluster<'_>, views: &mut [DataPartitionRes
         view.status == PartitionStatus::READ_WRITE.0
             && record.is_some_and(|it| has_unheard_hosts(cluster, &**it))
     };
-    for view in views.iter_mut().rev().filter(is_guess).skip(GUESSES_MAX) {
-        view.status = PartitionStatus::READ_ONLY.0;
+    let mut by_medium = BTreeMap::new();
+    for view in views.iter_mut().rev().filter(is_guess) {
+        let guesses = by_medium.entry(view.media_type).or_insert(0);
+        *guesses += 1;
+        if *guesses > GUESSES_MAX {
+            view.status = PartitionStatus::READ_ONLY.0;
+        }
     }
 }
 

@@ -2,8 +2,9 @@
 //! is missing.
 
 use super::diagnostics::rules::health::Muted;
+use super::scrub::rules::unlisted::Unlisted;
 use super::scrub::rules::{restarts::Starts, window::Windows};
-use super::scrub::run::findings::{Proven, Unlisted};
+use super::scrub::run::findings::Proven;
 use crate::master::rights::RelaysBrowsers;
 use crate::model::own::Handover;
 use crate::model::record::Extension;

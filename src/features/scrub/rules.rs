@@ -3,6 +3,7 @@
 pub(crate) mod blame;
 pub mod lists;
 pub(crate) mod restarts;
+pub(crate) mod unlisted;
 #[doc(hidden)]
 pub mod window;
 

@@ -148,7 +148,7 @@ pub(super) fn was_removed_by_go(cluster: &Cluster<'_>, dp: &DataPartition, mv: &
             && permit(cluster, dp, &mv.from, Basis::Absent).is_ok()
     };
     mv.actor == ADOPTED
-        && !matches!(mv.phase, Phase::Leaving | Phase::Deleting)
+        && !matches!(mv.phase, Phase::Electing | Phase::Leaving | Phase::Deleting)
         && dp.has_host(&mv.from)
         && is_outside_group(cluster, dp, &mv.from)
         && (has_healthy_heir() || has_sole_heir(cluster, dp, mv))
@@ -156,13 +156,12 @@ pub(super) fn was_removed_by_go(cluster: &Cluster<'_>, dp: &DataPartition, mv: &
 }
 
 /// The new replica is the whole raft group, so nothing can verify it. The fence has stopped the appends that
-/// bypass it, and its node has copied the last ones.
+/// bypass it. An old replica that reports more bytes stays until an operator stops its node.
 fn has_sole_heir(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
     let [old, new] = [&mv.from, &mv.to.addr].map(|it| dp.replica(cluster.reports, it));
-    let has_all = old
-        .zip(new)
-        .is_some_and(|(old, new)| new.is_repaired() && new.contents.used >= old.contents.used);
-    has_all
+    let Some(new) = new.filter(|it| it.is_repaired()) else { return false };
+    let has_no_more = old.is_some_and(|old| old.contents.used <= new.contents.used);
+    (has_no_more || life(cluster, dp, &mv.from) == Life::Dead)
         && dp.hosts.len() == 2
         && Fence::of(mv).is_on
         && cluster.wall_secs.saturating_sub(mv.asked) >= 2 * VIEWS_RENEWED_SECS

@@ -2,6 +2,7 @@
 
 pub use super::condemned::act;
 use super::examine::{is_same_page, lacking, Absence, Examiner};
+use crate::features::scrub::rules::unlisted::Unlisted;
 use crate::features::scrub::rules::FINDINGS_MAX;
 use crate::ids::PartitionId;
 use crate::limits;
@@ -15,7 +16,6 @@ use crate::model::{Damage, DataPartition, Finding, FindingKind, Key};
 use crate::mutants::mutant;
 use crate::plan::fence::{self, Fence};
 use crate::wire::reply::ApiError;
-use rangemap::RangeSet;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -43,30 +43,17 @@ pub(super) fn is_proven(damage: &Damage) -> bool {
 /// The hosts and stored CRCs by which each uncertain finding of a partition was last judged.
 pub(crate) type Judged = BTreeMap<u64, Vec<(String, u32)>>;
 
-/// Part of a [`Damage`]: the extents whose findings had no room. They are read again when others end.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Unlisted(RangeSet<u64>);
-
-impl Extension for Unlisted {
-    const NAME: &'static str = "unlisted";
-}
-
-/// Findings of one sort have the same effect on what is hidden, and on what may be removed.
-fn sort_of(it: &Finding) -> (bool, bool, Vec<String>) {
-    (it.certain, it.kind == FindingKind::Missing, it.nodes.clone())
-}
-
-/// Keeps one of each sort, and then as many as have room. Returns the extents of the others.
-fn limit(findings: &mut Vec<Finding>) -> Vec<u64> {
+/// Keeps as many as have room: first one of each sort, because those decide what may be removed. Returns the others.
+fn limit(findings: &mut Vec<Finding>) -> Vec<Finding> {
     let (mut sorts, order) = (BTreeSet::new(), |it: &Finding| (!it.certain, it.extent));
     findings.sort_by_key(order);
-    let (first, rest): (Vec<_>, Vec<_>) =
-        findings.drain(..).partition(|it| sorts.insert(sort_of(it)));
-    let (room, mut rest) =
-        (limits::findings_listed().saturating_sub(first.len()), rest.into_iter());
-    findings.extend(first.into_iter().chain(rest.by_ref().take(room)));
+    let (first, mut rest): (Vec<_>, Vec<_>) = findings.drain(..).partition(|it| {
+        sorts.insert((it.certain, it.kind == FindingKind::Missing, it.nodes.clone()))
+    });
+    let room = limits::findings_listed().saturating_sub(first.len());
+    findings.extend(first.into_iter().chain(rest.drain(..room.min(rest.len()))));
     findings.sort_by_key(order);
-    rest.map(|it| it.extent).collect()
+    rest
 }
 
 /// Replaces the findings for which `is_outdated` holds. `repair`: the condemned replicas are to be
@@ -134,22 +121,21 @@ async fn store(
                     || (is_same_page(it, old) && (it.certain || !old.certain))
             })
         };
-        let Unlisted(mut unlisted) = damage.extra.part();
+        let mut unlisted: Unlisted = damage.extra.part();
         if let By::Confirmation { unlisted_read } = by {
-            unlisted_read.iter().for_each(|it| unlisted.remove(*it..it + 1));
+            unlisted.forget(unlisted_read);
         }
         damage.findings.retain(|old| !is_replaced(old));
         let ended = Vec::from_iter(damage.findings.extract_if(.., |old| is_outdated(old)));
         damage.findings.extend(found.iter().cloned());
-        // The last one of a sort also stands for those that are unlisted.
-        for old in ended.into_iter().filter(|_| !unlisted.is_empty()) {
-            if damage.findings.iter().all(|it| sort_of(it) != sort_of(&old)) {
+        for old in ended {
+            if unlisted.needs(&old, &damage) {
                 damage.findings.push(old);
             }
         }
-        unlisted.extend(limit(&mut damage.findings).into_iter().map(|it| it..it + 1));
+        limit(&mut damage.findings).iter().for_each(|it| unlisted.add(it));
         if !mutant!("findings without room are forgotten") {
-            damage.extra.set_part(&Unlisted(unlisted));
+            damage.extra.set_part(&unlisted);
         }
         let is_wanted =
             |host: &&String| damage.condemns(host) && (repair || damage.repairs.contains(host));
@@ -295,10 +281,10 @@ async fn confirm(
             }
         }
     }
-    let Unlisted(unlisted) = state.damage.get(&id).map(|it| it.extra.part()).unwrap_or_default();
-    let is_due = !ended.is_empty() && examiner.has_listed_all();
-    let next = unlisted.into_iter().flatten().take(if is_due { FINDINGS_MAX } else { 0 });
-    let unlisted_read = &Vec::from_iter(next);
+    let unlisted: Unlisted = state.damage.get(&id).map(|it| it.extra.part()).unwrap_or_default();
+    let behind = ended.iter().filter(|_| examiner.has_listed_all());
+    let unlisted_read =
+        &Vec::from_iter(behind.flat_map(|it| unlisted.behind(it)).take(FINDINGS_MAX));
     to_read.extend(unlisted_read.iter().filter_map(|it| Some((*it, lists.get(it)?))));
     let mut seen = examiner.read(&to_read).await?;
     suspect(master, id, seen.absences);
@@ -328,7 +314,7 @@ mod tests {
             ..Finding::default()
         };
         let mut all: Vec<_> = (0..40).map(|extent| finding(extent, extent < 39)).collect();
-        assert_eq!(limit(&mut all), Vec::from_iter(15..39));
+        assert!(limit(&mut all).iter().map(|it| it.extent).eq(15..39));
         assert_eq!((all.len(), all.last()), (FINDINGS_MAX, Some(&finding(39, false))));
     }
 }
