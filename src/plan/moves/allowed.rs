@@ -268,7 +268,10 @@ pub fn healthy_replica_is_left(
         return Err(ApiError::internal(format!("partition {id} has only one host {addr}")));
     }
     let healthy = dp.hosts.iter().filter(|host| is_healthy(cluster, dp, host));
-    let is_member = |host: &&String| !is_outside_group(cluster, dp, host);
+    // Without a leader, only the replica itself shows that it was removed.
+    let is_member = |host: &&String| {
+        !is_outside_group(cluster, dp, host) && counts(cluster, dp, host, host) != Some(false)
+    };
     // Then this one alone has the latest overwrites, even if it is an unverified copy.
     let is_last_member = dp.hosts.iter().filter(is_member).eq([addr]);
     if healthy.clone().eq([addr]) || healthy.filter(is_member).eq([addr]) || is_last_member {
@@ -461,8 +464,10 @@ mod tests {
         let why = may_lose(&world.view(), &dp, &data_addr(1, 2), false).unwrap_err();
         assert!(why.text().contains(&format!("{} is no raft member", data_addr(1, 3))), "{why}");
         assert_eq!(may_lose(&world.view(), &dp, &data_addr(1, 3), false), Ok(()));
-        let (world, dp) = told([&[1], &[1, 2, 3], &[1, 2, 3]]);
-        assert!(healthy_replica_is_left(&world.view(), &dp, &data_addr(1, 1)).is_err());
+        for members in [[&[1][..], &[1, 2, 3], &[1, 2, 3]], [&[1, 2, 3], &[1], &[1]]] {
+            let (world, dp) = told(members);
+            assert!(healthy_replica_is_left(&world.view(), &dp, &data_addr(1, 1)).is_err());
+        }
     }
 
     #[test]
