@@ -3,6 +3,7 @@
 use super::ground::{distinct, machine, Ground};
 use super::Violation;
 use cfs_master::internal::plan::moves::origin::Origin;
+use cfs_master::internal::wire::release::Release;
 use cfs_master::model::{Move, PartitionKind};
 use cfs_master::plan::autopilot::{record_of, Cause};
 
@@ -44,6 +45,11 @@ fn may_hold(ground: &Ground<'_>, mv: &Move, cause: Cause) -> bool {
         Cause::TooFewReplicas => hosts.len() < wanted.into(),
         Cause::MoreReplicas => {
             dp.is_some() && [wanted.into(), hosts.len()] != [usize::from(volume.dp_replica_num); 2]
+        }
+        // Such a node reports only the sum of its disks.
+        Cause::DiskFull if dp.is_some() && ground.fleet.release(&mv.from) < Release::V3_5_1 => {
+            let (total, used) = ground.fleet.space(&mv.from);
+            is_unknown || used > total / 100 * NEARLY_FULL_PERCENT
         }
         Cause::DiskFull => {
             is_unknown || disk().is_none_or(|it| it.used > it.total / 100 * NEARLY_FULL_PERCENT)
