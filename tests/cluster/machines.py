@@ -145,7 +145,8 @@ def hanging_report(cluster: Cluster, _: Scratch) -> Observations:
 
     def all_report() -> bool:
         for node in set(DATA_NODES) - set(late_s):
-            if api.get(other, "/dataNode/get", 2, addr=node)["IsActive"]:
+            # A ping makes a node active too, but only a report tells its size.
+            if api.get(other, "/dataNode/get", 2, addr=node)["TotalWeight"]:
                 late_s[node] = time.monotonic() - stopped
         if not cluster.is_go:
             problems = api.get(other, "/health", 2, format="json")["Problems"]

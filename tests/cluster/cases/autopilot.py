@@ -116,8 +116,8 @@ def grow(_: Run, volume: Volume) -> None:
 
 def _grow_to(volume: Volume, count: int) -> None:
     def have_grown() -> bool:
-        ids = [volume.partition, *volume.others]
-        records = (volume.masters.get("/dataPartition/get", id=i) for i in ids)
+        # The master may have added partitions since the volume was filled.
+        records = volume.masters.get("/client/partitions", name=volume.name)["DataPartitions"]
         return all(len(record["Hosts"]) == record["ReplicaNum"] == count for record in records)
 
     with _checked(volume, count):
