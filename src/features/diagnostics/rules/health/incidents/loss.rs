@@ -4,7 +4,7 @@ use super::super::cases::{Case, Name};
 use super::super::volumes::is_in_use;
 use super::{agree, ctl, Context, Triage, NAMED_MAX};
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{Duty, PartitionKey, PartitionKind, VolumeType};
+use crate::model::{Duty, Move, PartitionKey, PartitionKind, Task, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::autopilot::{explain, record_of, Obstacle};
 use crate::plan::capability::MOVES;
@@ -84,7 +84,12 @@ impl Loss {
             *loss.working.entry(left).or_default() += 1;
             let is_too_old = needs_upgrade(cluster, key, |host| !are_down || !nodes.contains(host));
             loss.too_old += usize::from(is_too_old);
-            loss.moving += usize::from(mv.is_some_and(|it| !is_stalled(state, it)));
+            // Another move of the partition replaces none of the lost replicas.
+            let rebuilds = |mv: &Move| {
+                nodes.contains(mv.from.as_str())
+                    || (mv.task == Task::Add && !nodes.contains(mv.to.addr.as_str()))
+            };
+            loss.moving += usize::from(mv.is_some_and(|it| rebuilds(it) && !is_stalled(state, it)));
             let reported =
                 cluster.reports.data_partition(id).filter(|_| kind == PartitionKind::Data);
             loss.bytes = loss.bytes.saturating_add(reported.map_or(0, |it| it.used()));
