@@ -10,7 +10,6 @@ use crate::model::{
     RestoreReplica, Task,
 };
 use crate::mutants::mutant;
-use crate::plan::fence::Fence;
 use crate::plan::moves::fields;
 use crate::plan::moves::precedence::ADOPTED;
 use crate::state::{State, Txn};
@@ -18,8 +17,6 @@ use crate::wire::peer::Peer;
 
 /// The step of v3.5.3 at which the new one of one or two replicas exists.
 const COPYING: u32 = 2;
-/// The step at which the old one leaves.
-const REMOVING: u32 = 4;
 
 /// What becomes of a marked partition without a move.
 enum Adopted {
@@ -158,27 +155,25 @@ fn adopt(state: &State, dp: &DataPartition, wall: i64, term: Term) -> Option<Ado
         false => Phase::Waiting,
     };
     let from = if adds { String::new() } else { dp.decommission_src_addr.to_string() };
-    let mut mv = Move {
-        task,
-        phase,
-        failures: dp.decommission_retry.try_into().unwrap_or(0),
-        error: dp.decommission_error_message.to_string(),
-        from_id: node(&from).map(|node| node.id).unwrap_or_default(),
-        from,
-        to_given: dp.decommission_dst_addr_specify,
-        to,
-        to_set: dp.decommission_dst_node_set,
-        raft_force: dp.decommission_raft_force,
-        weight: dp.decommission_weight,
-        why: "inherited from another master".into(),
-        doubtful: true,
-        ..asked(dp, ADOPTED, wall, term)
-    };
-    // The removal has cleared the repairing flag, and the only old replica may no longer be in the raft group to get it again.
-    if (task, dp.hosts.len(), dp.special_replica_decommission_step) == (Task::Relay, 2, REMOVING) {
-        Fence::turn_on(&mut mv.extra);
-    }
-    Some(Adopted::Move(Box::new(fields::import(dp, &mv))))
+    Some(Adopted::Move(Box::new(fields::import(
+        dp,
+        &Move {
+            task,
+            phase,
+            failures: dp.decommission_retry.try_into().unwrap_or(0),
+            error: dp.decommission_error_message.to_string(),
+            from_id: node(&from).map(|node| node.id).unwrap_or_default(),
+            from,
+            to_given: dp.decommission_dst_addr_specify,
+            to,
+            to_set: dp.decommission_dst_node_set,
+            raft_force: dp.decommission_raft_force,
+            weight: dp.decommission_weight,
+            why: "inherited from another master".into(),
+            doubtful: true,
+            ..asked(dp, ADOPTED, wall, term)
+        },
+    ))))
 }
 
 #[cfg(test)]

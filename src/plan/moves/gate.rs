@@ -13,7 +13,7 @@ use super::Ask;
 use crate::autopilot::{record_of, LastSizes};
 use crate::backups::{Retention, Undoable};
 use crate::cluster::Cluster;
-use crate::copies::{holds_only_right_version, may_hold_only_version, VIEWS_RENEWED_SECS};
+use crate::copies::{holds_only_right_version, may_hold_only_version};
 use crate::fence::Fence;
 use crate::life::Life;
 use crate::model::record::Extension;
@@ -155,16 +155,13 @@ pub(super) fn was_removed_by_go(cluster: &Cluster<'_>, dp: &DataPartition, mv: &
         && !mutant!("a Go master stores a removal at once")
 }
 
-/// The new replica is the whole raft group, so nothing can verify it. The fence has stopped the appends that
-/// bypass it. An old replica that reports more bytes stays until an operator stops its node.
+/// The new replica is the whole raft group, so nothing can verify it. An old replica that reports more bytes
+/// may have appends that have bypassed it, and stays until an operator stops its node.
 fn has_sole_heir(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
     let [old, new] = [&mv.from, &mv.to.addr].map(|it| dp.replica(cluster.reports, it));
     let Some(new) = new.filter(|it| it.is_repaired()) else { return false };
     let has_no_more = old.is_some_and(|old| old.contents.used <= new.contents.used);
-    (has_no_more || life(cluster, dp, &mv.from) == Life::Dead)
-        && dp.hosts.len() == 2
-        && Fence::of(mv).is_on
-        && cluster.wall_secs.saturating_sub(mv.asked) >= 2 * VIEWS_RENEWED_SECS
+    (has_no_more || life(cluster, dp, &mv.from) == Life::Dead) && dp.hosts.len() == 2
 }
 
 fn is_forced(mv: &Move) -> bool {

@@ -50,17 +50,22 @@ impl Followed {
         // Otherwise no client has got these hosts without the fence.
         let is_new = mv.asked.abs_diff(wall / 1_000_000_000) <= NOTICED_WITHIN_SECS
             && (mv.task == Task::Add || counted.contains(&mv.from));
+        // A Go master shows a copy to clients, and expels the old replica only after that copy has ended.
+        let is_expelled = was_expelled(fleet, mv);
+        let known = state.data_partitions.get(&mv.partition).filter(|_| is_expelled);
+        let known = known.map_or(counted.clone(), |dp| dp.hosts.to_vec());
         let has_log = is_new
+            && !is_expelled
             && mv.kind == PartitionKind::Data
             && mv.partition.0.is_multiple_of(LOG_ONE_IN)
             && counted.iter().all(|host| fleet.is_old(host));
         let log = || Log { hosts: counted.clone(), appends_at: now, pages_left: LOG_PAGES };
         Self {
-            view: (view(&counted, !is_new && is_fenced(state, key)), now),
+            view: (view(&known, !is_new && is_fenced(state, key)), now),
             log: has_log.then(log),
             counted,
             moved_at: now,
-            condemned: was_expelled(fleet, mv).then(|| mv.from.clone()).into_iter().collect(),
+            condemned: is_expelled.then(|| mv.from.clone()).into_iter().collect(),
         }
     }
 }

@@ -104,8 +104,6 @@ fn take(step: Step, record: &mut DataPartition, nodes: &mut [NodeView], from: &s
             record.replicas.retain(|replica| replica.addr != from);
         }
         Step::Expel => {
-            record.special_replica_decommission_step =
-                4 * u32::from(record.has_special_replica_num());
             nodes.iter_mut().filter_map(|node| node.parts.get_mut(&id)).for_each(|part| {
                 part.hosts.retain(|host| host != from);
                 part.peers.retain(|peer| peer.addr != from);
