@@ -16,6 +16,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const STALLED_AFTER: Duration = Duration::from_secs(900);
 /// A node needs 100 ms for each CRC. Where so many extents fit into what is read at once, reading is far faster.
 const SMALL_EXTENTS: u64 = 2_048;
+/// A listing can fall into a node's pass over its disk. The next one then saves most of the reading.
+const LESS_WHILE_ARRIVING: u64 = 64;
 /// A read clears the CRC of an extent until its node's next pass over the disk. Under overwrites it may never return.
 const RESTORED_WITHIN: Duration = Duration::from_secs(180);
 const RESTORED_WITHIN_IF_BUSY: Duration = Duration::from_secs(70);
@@ -48,6 +50,7 @@ impl Survey<'_> {
             let awaited =
                 Vec::from_iter(open.iter().filter(|it| counts(it.id) && !has_crcs(it.id)).cloned());
             let bytes = bytes(&awaited);
+            let are_arriving = bytes < least && least < u64::MAX;
             if bytes < least {
                 least = bytes;
                 progressed_at = master.env.now();
@@ -56,6 +59,7 @@ impl Survey<'_> {
                 !self.needs_turn(&awaited) || master.comparisons.long.available_permits() > 0;
             let worth_reading =
                 limits::read_at_once_bytes() * (awaited.len() as u64 / SMALL_EXTENTS).max(1);
+            let worth_reading = worth_reading / if are_arriving { LESS_WHILE_ARRIVING } else { 1 };
             if (bytes <= worth_reading && has_turn)
                 || self.target.remember(|it| it.has_awaited_crcs)
                 || master.env.now().since(progressed_at) > STALLED_AFTER
