@@ -222,7 +222,10 @@ impl Cached {
                         old.data_partitions,
                     )
                 });
-            if !has_old_view && !mutant!("unreported partitions have room") {
+            if reports.presumes(moment.now)
+                && !has_old_view
+                && !mutant!("unreported partitions have room")
+            {
                 inherited::limit_guesses(&cluster, &mut view.data_partitions);
             }
             if reports.presumes(moment.now)
