@@ -152,19 +152,24 @@ impl File {
 
 /// The replica on `addr` was once the only one, so an open file may still append to it alone.
 pub(crate) fn was_single(state: &State, dp: &DataPartition, addr: &str) -> bool {
-    let additions = || {
-        state.past_moves.values().filter(|it| {
-            (it.kind, it.partition, it.last.task, it.ending)
-                == (PartitionKind::Data, dp.partition_id, Task::Add, Ending::Done)
-        })
-    };
     let relay = state
         .moves
         .get(&(PartitionKind::Data, dp.partition_id))
         .filter(|mv| mv.task == Task::Relay);
-    let hosts = dp.hosts.iter().filter(|host| relay.is_none_or(|mv| mv.to.addr != **host));
+    let now = dp.hosts.iter().filter(|host| relay.is_none_or(|mv| mv.to.addr != **host)).count();
+    let done = state.past_moves.values().rev().filter(|it| {
+        (it.kind, it.partition, it.ending) == (PartitionKind::Data, dp.partition_id, Ending::Done)
+    });
+    let earlier = done.scan(now, |hosts, it| {
+        match it.last.task {
+            Task::Add => *hosts = hosts.saturating_sub(1),
+            Task::Remove => *hosts += 1,
+            Task::Relay | Task::Replace => {}
+        }
+        Some(*hosts)
+    });
     dp.peers.iter().next().is_some_and(|it| it.addr == addr)
-        && additions().count() + 1 >= hosts.count()
+        && [now].into_iter().chain(earlier).any(|hosts| hosts <= 1)
 }
 
 /// The third host may have only what one old replica gave it. It is the target of a move, or is left from one that
@@ -175,4 +180,29 @@ pub(crate) fn is_pair_with_copy(state: &State, dp: &DataPartition) -> bool {
     dp.hosts.len() == 3
         && (has_target || dp.replica_num == 2)
         && !mutant!("a pair and its copy are three")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{Move, PastMove};
+    use crate::world::World;
+
+    #[test]
+    fn a_replica_was_single_only_if_the_number_of_hosts_has_been_one() {
+        use Task::{Add, Remove};
+        for (tasks, was) in [
+            (&[Add, Add][..], true),
+            (&[Remove, Remove, Add, Add], true),
+            (&[Add, Add, Remove, Add], true),
+            (&[Remove, Add, Remove, Add], false),
+        ] {
+            let (mut world, _, dp) = World::with_data_partition(3);
+            for (number, task) in (1..).zip(tasks.iter().copied()) {
+                let (partition, last) = (dp.partition_id, Move { task, ..Move::default() });
+                world.put(PastMove { number, partition, last, ..PastMove::default() });
+            }
+            assert_eq!(was_single(&world.state, &dp, &dp.hosts[0]), was, "{tasks:?}");
+        }
+    }
 }
