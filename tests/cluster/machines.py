@@ -138,29 +138,41 @@ def unstored_snapshot(cluster: Cluster, _: Scratch) -> Observations:
 
 
 def hanging_report(cluster: Cluster, _: Scratch) -> Observations:
-    silent = cluster.masters.leader()
+    """A node reports to the master that has last responded to it, which need not be the leader."""
+    down: set[str] = set()
+    late_s = [_freeze_as_leader(cluster, master, down) for master in MASTERS]
+    yield "a report hangs for 30 s", max(late_s) > 30, True
+    yield "health reports nodes as down", bool(down), False
+
+
+def _freeze_as_leader(cluster: Cluster, silent: str, down: set[str]) -> float:
+    """Returns after how many seconds the next leader has all reports. `down` gets false alarms."""
     other = next(it for it in MASTERS if it != silent)
     late_s: dict[str, float] = {}
-    down: set[str] = set()
+
+    def leads() -> bool:
+        if not cluster.is_go and cluster.masters.leader() != silent:
+            cluster.ctl("master", "transfer-leader", silent)
+        return cluster.is_go or cluster.masters.leader() == silent
 
     def all_report() -> bool:
         for node in set(DATA_NODES) - set(late_s):
-            # A ping makes a node active too, but only a report tells its size.
-            if api.get(other, "/dataNode/get", 2, addr=node)["TotalWeight"]:
+            # A ping makes a node active too, but its size is 1 until it has reported.
+            if api.get(other, "/dataNode/get", 2, addr=node)["TotalWeight"] > 1:
                 late_s[node] = time.monotonic() - stopped
         if not cluster.is_go:
             problems = api.get(other, "/health", 2, format="json")["Problems"]
             down.update(it["Code"] for it in problems if it["Code"] == "NODE_DOWN")
         return len(late_s) == len(DATA_NODES)
 
+    wait_for(f"{silent} to lead", leads, 60)
     cluster.running[silent].send_signal(signal.SIGSTOP)
     stopped = time.monotonic()
     try:
         wait_for("the reports of all data nodes", all_report, 120)
     finally:
         cluster.running[silent].send_signal(signal.SIGCONT)
-    yield "a report hangs for 30 s", max(late_s.values()) > 30, True
-    yield "health reports nodes as down", bool(down), False
+    return max(late_s.values())
 
 
 SCRIPTS = [unsynced_writes, slow_copy, unstored_snapshot, hanging_report]
