@@ -286,7 +286,8 @@ impl Desk {
             0 => self.disk_is_drained(&addr).await?,
             _ => self.moves_end().await?,
         }
-        let left = &before & &self.held(&addr, None);
+        // A replica that has left first may be replaced on another disk of the same node.
+        let left = &before & &self.held(&addr, Some(DISK));
         self.expect(left.len() == stay, format!("{stay} of {before:?} stay, not {left:?}"))?;
         self.order("/admin/enableAutoDecommissionDisk?enable=false").await?;
         self.order(&format!("/disk/recoverBadDisk?{place}")).await?;
