@@ -18,7 +18,7 @@ use std::time::Duration;
 pub(crate) const RUNS_MAX: usize = 16;
 /// Runs that are remembered after their end.
 const ENDED_MAX: usize = 16;
-/// Findings that are kept of a partition.
+/// Suspect extents that one look at a partition follows up.
 pub(crate) const FINDINGS_MAX: usize = 16;
 
 /// What this leader knows of the scrubber besides its records. Times are monotonic.

@@ -11,6 +11,7 @@ use crate::model::{
     DecommissionStatus, Duty, Freeze, MediaType, PartitionKey, PartitionKind, Phase,
     RestoreReplica, Volume,
 };
+use crate::moves::disks::has_failed;
 use crate::moves::precedence::{yields, Rank};
 use crate::moves::room::size_of;
 use crate::mutants::mutant;
@@ -129,9 +130,7 @@ impl<'a> Layout<'a> {
                 let is_left_over = dp.restore_replica == RestoreReplica::FORBIDDEN
                     && !state.moves.contains_key(&key);
                 let is_unmarked = dp.decommission_status == DecommissionStatus::INITIAL;
-                let has_failed = dp.decommission_status == DecommissionStatus::FAIL
-                    && !state.moves.contains_key(&key);
-                let is_at_rest = (is_unmarked || has_failed)
+                let is_at_rest = (is_unmarked || has_failed(state, dp))
                     && (dp.restore_replica == RestoreReplica::STOP || is_left_over)
                     && !dp.is_recover;
                 let may_resize = is_at_rest && !state.damage.contains_key(&id);

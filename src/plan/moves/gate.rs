@@ -7,8 +7,7 @@
 
 use super::allowed::{healthy_replica_is_left, is_healthy, is_outside_group};
 use super::movable::is_relieved;
-use super::precedence::is_automatic;
-use super::precedence::ADOPTED;
+use super::precedence::{is_automatic, ADOPTED};
 use super::Ask;
 use crate::autopilot::{record_of, LastSizes};
 use crate::backups::{Retention, Undoable};

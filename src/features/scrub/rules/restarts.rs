@@ -152,7 +152,11 @@ mod tests {
 
     impl Stage {
         fn new(is_inherited: bool) -> Self {
-            let (mut world, mut watch) = (World::one_zone(3), Watch::default());
+            Self::within(World::one_zone(3), is_inherited)
+        }
+
+        fn within(mut world: World, is_inherited: bool) -> Self {
+            let mut watch = Watch::default();
             if !is_inherited {
                 watch.begin(&world.view());
             }
@@ -243,14 +247,9 @@ mod tests {
 
     #[test]
     fn a_partition_from_before_the_group_version_has_an_unknown_past() {
-        let (mut world, mut watch) = (World::one_zone(3), Watch::default());
+        let mut world = World::one_zone(3);
         world.put(crate::model::GroupVersion { version: 2, ..Default::default() });
-        watch.begin(&world.view());
-        let volume = world.volume(1);
-        let dp = DataPartition::clone(&world.data_partition(&volume, 7));
-        watch.begin(&world.view());
-        let mut stage = Stage(world, dp, watch, Starts::default(), Overdue::default());
-        stage.after(0, &[1, 1, 1]);
+        let stage = Stage::within(world, false);
         assert!(stage.4.joint_restarts(&stage.1).next().is_some());
     }
 

@@ -315,6 +315,6 @@ mod tests {
         };
         let mut all: Vec<_> = (0..40).map(|extent| finding(extent, extent < 39)).collect();
         assert!(limit(&mut all).iter().map(|it| it.extent).eq(15..39));
-        assert_eq!((all.len(), all.last()), (FINDINGS_MAX, Some(&finding(39, false))));
+        assert_eq!((all.len(), all.last()), (16, Some(&finding(39, false))));
     }
 }
