@@ -243,7 +243,7 @@ fn secs_left(began: i64, pause: i64, wall_secs: i64) -> i64 {
     if left > 2 * pause {
         0
     } else {
-        left
+        left.max(0)
     }
 }
 

@@ -329,11 +329,13 @@ fn a_decommission_begins_when_a_node_that_was_only_restarted_is_back() {
     stage.hear();
     assert_step!(stage.well(), Next::Begin);
 
-    let mut late = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
-    late.pass(PATIENCE_SECS.unsigned_abs());
-    late.world.hear_replicas(&node(2), &[late.report(-1, false)]);
-    late.well();
-    assert_eq!(late.record.decommission_retry, 1);
+    for overdue in [0, 1, 100] {
+        let mut late = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
+        late.pass(PATIENCE_SECS.unsigned_abs() + overdue);
+        late.world.hear_replicas(&node(2), &[late.report(-1, false)]);
+        late.well();
+        assert_eq!(late.record.decommission_retry, 1, "{overdue} s overdue");
+    }
 }
 
 #[test]
