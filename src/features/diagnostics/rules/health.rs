@@ -286,7 +286,10 @@ fn partitions(
     let (mut dead, mut leaderless, mut short) =
         (Cases::default(), Cases::default(), Cases::default());
     let mut under_way = 0;
-    for ((kind, volume), findings) in found {
+    // A volume may have been removed since the last check.
+    for ((kind, volume), findings) in
+        found.iter().filter(|((_, volume), _)| cluster.state.volumes.contains_key(volume))
+    {
         for troubled in &findings.troubled {
             let age = troubled.since.map(|at| cluster.now.saturating_sub(at));
             let name = Name::Partition((*kind, troubled.id), *volume);

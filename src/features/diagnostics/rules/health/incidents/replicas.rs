@@ -5,8 +5,9 @@ use super::{agree, ctl, Triage, NAMED_MAX};
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::broken::fault_of;
 use crate::plan::copies::is_condemned;
+use crate::plan::life::Life;
 use crate::plan::moves::disks::on_disk;
-use crate::plan::partition::is_lost;
+use crate::plan::partition::{is_lost, lives};
 use crate::view::incident::Incident;
 use crate::view::units::count;
 use crate::wire::reply::abridged;
@@ -79,10 +80,20 @@ impl Triage<'_> {
                 [(_, id)] => format!(" --partition {id}"),
                 _ => String::new(),
             };
-            let by_hand = (
-                "replace it with a verified copy, and check its disk:",
-                ctl(["scrub", "--repair", "--wait"]) + &scope,
-            );
+            let is_skipped = |(_, id): &PartitionKey| {
+                let dp = state.data_partitions.get(id);
+                dp.is_some_and(|dp| lives(&cx.cluster, &**dp).any(|it| it.1 != Life::Live))
+            };
+            let by_hand = match loss.partitions.iter().all(is_skipped) {
+                true => (
+                    "a scrub skips a partition while one of its replicas is down: bring that one back first, or replace it",
+                    String::new(),
+                ),
+                false => (
+                    "replace it with a verified copy, and check its disk:",
+                    ctl(["scrub", "--repair", "--wait"]) + &scope,
+                ),
+            };
             let mut it = self.tell(
                 &loss,
                 &nodes,

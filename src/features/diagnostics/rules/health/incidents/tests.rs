@@ -144,6 +144,9 @@ fn a_missing_disk_and_a_damaged_replica_are_each_one_incident() {
     world.put(Damage { partition: dp.partition_id, findings: vec![finding], ..Damage::default() });
     let [it] = &incidents(&mut world).try_into().unwrap();
     assert_eq!(it.command, "cfs-master ctl scrub --repair --wait --partition 1");
+    pass_without(&mut world, &dp, &[2]);
+    let all = incidents(&mut world);
+    assert_eq!(all.iter().find(|it| it.code == "REPLICA_DAMAGED").unwrap().command, "");
 
     let (mut world, mut dp) = self::world();
     dp.replicas =
@@ -187,4 +190,15 @@ fn no_rebuild_is_promised_that_the_forecast_finds_blocked() {
     let [it] = &incidents_with(&mut world, &forecast).try_into().unwrap();
     assert!(it.next.starts_with("Nothing is rebuilt. 1 partition blocked: no eligible"), "{it:?}");
     assert!(it.action.contains("add nodes") && it.command.is_empty(), "{it:?}");
+}
+
+#[test]
+fn the_partitions_of_a_removed_volume_are_not_reported() {
+    let (mut world, dp) = world();
+    pass_without(&mut world, &dp, &[2]);
+    let (found, before) = checked(&mut world);
+    world.state.volumes.clear();
+    let after = symptoms(&world.view(), &found, &Masters::default(), &Known::default());
+    let is_short = |all: Vec<Symptom>| all.iter().any(|it| it.code == "PARTITION_SHORT");
+    assert_eq!([before, after].map(is_short), [true, false]);
 }
