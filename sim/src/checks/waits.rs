@@ -280,7 +280,12 @@ impl Waits {
                 .get(key)
                 .is_some_and(|it| it.phase != Phase::Waiting || it.duty.is_some())
         };
-        let running = ground.state.moves.keys().filter(|it| runs(it)).count();
+        // A queued move keeps its share of the limits while it waits for local clients.
+        let holds_slots = |(_, reason): &&Stated| {
+            matches!(reason, Some(Reason::LocalClients { .. } | Reason::LocalClientsAndRestart))
+        };
+        let running = ground.state.moves.keys().filter(|it| runs(it)).count()
+            + all.iter().filter(holds_slots).count();
 
         for (work, reason) in all {
             let truth = match reason.as_ref().map(|it| truth(ground, &work, it)) {

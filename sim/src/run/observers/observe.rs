@@ -86,6 +86,8 @@ pub struct Observer {
     pub memory: u64,
     /// A disk was exchanged, and its promises are lost.
     distrusted: Option<Distrusted>,
+    /// The fewest that a running master counted at the last look at the logs.
+    voters: Option<usize>,
 }
 
 impl Observer {
@@ -113,6 +115,7 @@ impl Observer {
             logs_seen: BTreeMap::new(),
             memory: 0,
             distrusted: None,
+            voters: None,
         }
     }
 
@@ -287,7 +290,10 @@ impl Observer {
         let voters = (0..cluster.masters().len())
             .filter_map(|n| cluster.master(n))
             .map(|master| master.raft().membership().voters().count());
-        let quorum = voters.filter(|voters| *voters > 0).min().unwrap_or_default() / 2 + 1;
+        let now = voters.filter(|voters| *voters > 0).min();
+        // The entry that adds a voter is committed without it.
+        let before = std::mem::replace(&mut self.voters, now);
+        let quorum = now.min(before.or(now)).unwrap_or_default() / 2 + 1;
         // An exchanged disk held its entries until then.
         let is_replaced = distrusted.is_some() || self.distrusted.is_some();
         self.distrusted = distrusted;

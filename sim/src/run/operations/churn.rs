@@ -143,7 +143,9 @@ impl Run<'_> {
     async fn heal(&mut self, addr: &str) -> Judged {
         self.pass(DOWN_AFTER).await?;
         self.desk.pilot("set?duty=heal&mode=on&wait=1m").await?;
-        if self.desk.fleet().down_for(addr).is_some() {
+        // A drain may have emptied the dead node.
+        let has_replicas = self.desk.state().data_partitions_on(addr).next().is_some();
+        if has_replicas && self.desk.fleet().down_for(addr).is_some() {
             self.desk.pilot(&format!("approve?node={addr}")).await?;
         }
         // P2 judges that no pair is forced meanwhile.
