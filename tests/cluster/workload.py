@@ -61,12 +61,10 @@ class Workload:
         del self.files[1::3]
 
     @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
+    def running(self, appends: bool = True) -> Iterator[None]:
         stop = threading.Event()
-        threads = [
-            threading.Thread(target=job, args=(stop,), daemon=True)
-            for job in (self._overwrite, self._append_and_delete)
-        ]
+        jobs = [self._overwrite, self._append_and_delete] if appends else [self._overwrite]
+        threads = [threading.Thread(target=job, args=(stop,), daemon=True) for job in jobs]
         for thread in threads:
             thread.start()
         try:

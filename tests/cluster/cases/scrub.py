@@ -1,5 +1,6 @@
 """The scrubber finds damage that was done on disk, and nothing else."""
 
+import os
 import re
 import time
 
@@ -55,6 +56,9 @@ def removed_file(run: Run, volume: Volume) -> None:
     directory = volume.replica(victim)
     run.cluster.kill(victim)
     (directory / str(unlisted)).unlink()
+    # At its start a node opens each extent that is ten minutes old and has no CRC.
+    modified = time.time() - 300
+    os.utime(directory / str(listed), (modified, modified))
     run.cluster.start(victim)
     wait_for(f"{victim} to load its replica", lambda: volume.raft_status(victim), 120)
     (directory / str(listed)).unlink()

@@ -81,12 +81,16 @@ def _verifiers(cluster: Cluster) -> Iterator[None]:
 
 
 def _move(volume: Volume) -> int:
-    """One file in a hundred is overwritten, but none while the new replica takes its snapshot."""
+    """One file in a hundred is overwritten, but none while the new replica takes its snapshot.
+
+    Masters read each changed extent four times: twice on the copy, and on two old replicas.
+    The limit is for 1 % of the extents, so nothing is appended.
+    """
     workload, move, files = volume.workload, Move(volume), volume.workload.files
     workload.files = files[::100]
     move.start()
     wait_for("the copy", lambda: move.status().get("Phase") == "repairing", MOVE_S_MAX)
-    with workload.running():
+    with workload.running(appends=False):
         move.wait(MOVE_S_MAX + CRCS_WITHIN_S)
     workload.files = files
     require(move.source not in volume.hosts(), f"the move has failed: {move.result}")
