@@ -23,7 +23,7 @@ use crate::plan::eligibility::{Chooser, NewReplica, Site};
 use crate::plan::fence;
 use crate::plan::life::Life;
 use crate::plan::moves::attempts::Paused;
-use crate::plan::moves::gate::Forced;
+use crate::plan::moves::gate::{may_be_expelled, Forced};
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::Stamp;
 use crate::plan::moves::origin::Origin;
@@ -322,11 +322,13 @@ impl Requests<'_> {
             PartitionKind::Data => txn.data_partition(id).is_some_and(|dp| dp.has_host(&mv.from)),
             PartitionKind::Meta => txn.meta_partition(id).is_some_and(|mp| mp.has_host(&mv.from)),
         };
-        if mv.phase == Phase::Waiting && has_source {
+        let is_queued = mv.phase == Phase::Waiting;
+        let goes_on = !has_source || (is_queued && may_be_expelled(&self.cluster, &mv));
+        if is_queued && !goes_on {
             let change =
                 MoveChange::Finish { ending: Ending::Cancelled, why: None, confirmed: false };
             make(self.cluster.state, txn, &change, &mv, &self.stamp());
-        } else if !has_source && Paused::is(&mv) {
+        } else if goes_on && Paused::is(&mv) {
             put_derived(txn, Move { cancelled: true, ..Paused::set(&mv, false) });
         } else if !mv.cancelled {
             txn.put(Move { cancelled: true, ..Move::clone(&mv) });

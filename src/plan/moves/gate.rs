@@ -20,7 +20,7 @@ use crate::model::{DataPartition, Duty, Leftover, Move, Phase, Task};
 use crate::mutants::mutant;
 use crate::origins::{is_pair_with_copy, was_single, Origins};
 use crate::overdue::Overdue;
-use crate::partition::{life, Partition};
+use crate::partition::{leader, life, Partition};
 use crate::state::State;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -152,6 +152,15 @@ pub(super) fn was_removed_by_go(cluster: &Cluster<'_>, dp: &DataPartition, mv: &
         && is_outside_group(cluster, dp, &mv.from)
         && (has_healthy_heir() || has_sole_heir(cluster, dp, mv))
         && !mutant!("a Go master stores a removal at once")
+}
+
+/// A Go master may have removed the old replica from the raft group. If the move ended now, that would stay a host.
+#[doc(hidden)]
+pub fn may_be_expelled(cluster: &Cluster<'_>, mv: &Move) -> bool {
+    let dp = cluster.state.data_partitions.get(&mv.partition);
+    dp.filter(|_| mv.actor == ADOPTED).is_some_and(|dp| {
+        leader(cluster, &**dp).is_none() || is_outside_group(cluster, dp, &mv.from)
+    })
 }
 
 /// The new replica is the whole raft group, so nothing can verify it. An old replica that reports more bytes

@@ -1,5 +1,6 @@
 //! What moves of data replicas and of meta replicas have in common.
 
+use super::gate::may_be_expelled;
 use super::{
     finish, wait, Action, AfterAnswer, Answer, Ask, Memory, MoveChange, Next, Reached,
     IN_DOUBT_FOR, LATE_MAX,
@@ -72,6 +73,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
         let retract =
             |doubtful| MoveChange::Retract { why: ApiError::internal("cancelled"), doubtful };
         match mv.phase {
+            Phase::Waiting if may_be_expelled(&self.cluster, mv) => None,
             Phase::Waiting if self.has_source() => Some(cancelled),
             Phase::Leaving if self.in_doubt() => None,
             Phase::Leaving if is_relieved(mv) => self.has_source().then(|| retract(false)),

@@ -392,6 +392,20 @@ fn a_cancelled_relay_keeps_the_new_replica_when_the_old_one_has_left() {
 }
 
 #[test]
+fn a_cancelled_move_of_a_go_master_goes_on_if_the_old_replica_was_expelled() {
+    for is_expelled in [false, true] {
+        let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(3), "");
+        stage.mv.iter_mut().for_each(|it| it.actor = super::precedence::ADOPTED.into());
+        stage.members.retain(|it| !is_expelled || *it != node(3));
+        stage.hear();
+        stage.happen(&Event::Cancel);
+        stage.finish();
+        assert_eq!(stage.record.has_host(&node(3)), !is_expelled);
+        assert_eq!(stage.members, BTreeSet::from_iter(stage.record.hosts.iter().cloned()));
+    }
+}
+
+#[test]
 fn a_decommission_of_one_replica_too_many_only_takes_it_off() {
     for task in [Task::Relay, Task::Replace] {
         let mut stage = Stage::new(3);
