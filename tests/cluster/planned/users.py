@@ -118,5 +118,6 @@ class Users:
         path, volumes = self.site.directory("new") / "mnt" / "first", itertools.cycle(VOLUMES)
         while not self.stopping.wait(MOUNTS_EVERY_S):
             self.mounts.time(partial(self.site.mount, next(volumes), "new"))
-            self.first_files.time(partial(write_file, path, PAGE))
+            if path.parent.is_mount():  # A file in the bare directory would fail all later mounts.
+                self.first_files.time(partial(write_file, path, PAGE))
             self.site.unmount("new")
