@@ -123,6 +123,10 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     if mv.task != Task::Add && from_is_gone && dp.hosts.len() >= usize::from(dp.replica_num) {
         return finish(Ending::Done, None);
     }
+    // Only a raft leader can tell whether it may end, and it must not begin.
+    if mv.cancelled && gate::may_be_expelled(cluster, mv) {
+        return wait(Reason::NoLeader);
+    }
     if Paused::is(mv) {
         return wait(Reason::Paused);
     }
@@ -188,9 +192,12 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     if !mv.raft_force && !from_is_gone {
         if let Err(why) = allowed::may_be_replaced(cluster, dp, &mv.from, mv.failures > 0) {
             let due = failed_at.map_or(mv.asked, |at| at + between);
-            return match secs_left(due, PATIENCE_SECS, cluster.wall_secs) {
-                0 => Action::Change(failed(view, why)),
-                _ => wait_to_remove(&mv.from, &why),
+            let waits = secs_left(due, PATIENCE_SECS, cluster.wall_secs) > 0
+                || dp.hosts.iter().any(|host| allowed::may_come_back(cluster, dp, host))
+                || gate::may_be_expelled(cluster, mv);
+            return match waits {
+                true => wait_to_remove(&mv.from, &why),
+                false => Action::Change(failed(view, why)),
             };
         }
     }

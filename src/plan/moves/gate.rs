@@ -158,9 +158,8 @@ pub(super) fn was_removed_by_go(cluster: &Cluster<'_>, dp: &DataPartition, mv: &
 #[doc(hidden)]
 pub fn may_be_expelled(cluster: &Cluster<'_>, mv: &Move) -> bool {
     let dp = cluster.state.data_partitions.get(&mv.partition);
-    dp.filter(|_| mv.actor == ADOPTED).is_some_and(|dp| {
-        leader(cluster, &**dp).is_none() || is_outside_group(cluster, dp, &mv.from)
-    })
+    dp.filter(|dp| mv.actor == ADOPTED && dp.has_host(&mv.from))
+        .is_some_and(|dp| leader(cluster, &**dp).is_none() || was_removed_by_go(cluster, dp, mv))
 }
 
 /// The new replica is the whole raft group, so nothing can verify it. An old replica that reports more bytes

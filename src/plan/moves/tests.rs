@@ -406,6 +406,31 @@ fn a_cancelled_move_of_a_go_master_goes_on_if_the_old_replica_was_expelled() {
 }
 
 #[test]
+fn a_move_of_a_go_master_neither_ends_nor_begins_without_a_raft_leader() {
+    for (replicas, is_cancelled) in [(2, true), (3, true), (3, false)] {
+        let mut stage = Stage::new(replicas).ask_for(Task::Replace, Phase::Waiting, &node(1), "");
+        for mv in stage.mv.iter_mut() {
+            (mv.actor, mv.cancelled) = (super::precedence::ADOPTED.into(), is_cancelled);
+        }
+        stage.pass(1_000);
+        stage.hear_but(&nodes(&[2, 3]));
+        assert_step!(stage.next(), Next::Wait(_));
+    }
+}
+
+#[test]
+fn a_restarting_host_costs_a_long_queued_move_no_attempt() {
+    let mut stage = Stage::new(3).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
+    stage.hear_after(1_000);
+    stage.pass(40);
+    stage.hear_but(&nodes(&[2]));
+    assert_step!(stage.next(), Next::Wait(_));
+    stage.pass(40);
+    stage.hear_but(&nodes(&[2]));
+    assert_step!(stage.next(), Next::Change(MoveChange::Later { .. }));
+}
+
+#[test]
 fn a_decommission_of_one_replica_too_many_only_takes_it_off() {
     for task in [Task::Relay, Task::Replace] {
         let mut stage = Stage::new(3);
