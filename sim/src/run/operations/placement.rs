@@ -3,6 +3,7 @@
 
 use super::desk::{creation, read_only, Desk, REPORTED_WITHIN};
 use super::Judged;
+use crate::checks::incidents::items;
 use crate::nodes::{Kind, NodeView};
 use cfs_master::limits::GIB;
 use serde_json::{json, Value};
@@ -144,9 +145,11 @@ impl Desk {
 
     /// A node accepts new partitions exactly if it is not barred, and otherwise says why.
     async fn says_whether_it_accepts(&mut self, addr: &str, accepts: bool) -> Judged {
+        // An outage in an earlier chore may have made it a last resort.
+        let bars = |why: &Value| !why.to_string().contains("not responded to a recent creation");
         let is_true = |it: &Value| {
             (it["State"] == "accepts new partitions") == accepts
-                && (it["Because"] == json!([])) == accepts
+                && items(&it["Because"]).any(bars) != accepts
         };
         let what = format!("accepts: {accepts}");
         self.shows_now(&format!("/why?node={addr}&format=json"), what, is_true).await
