@@ -197,7 +197,8 @@ fn the_partitions_of_a_removed_volume_are_not_reported() {
     let (mut world, dp) = world();
     pass_without(&mut world, &dp, &[2]);
     let (found, before) = checked(&mut world);
-    world.state.volumes.clear();
+    let volume = world.state.volumes[&dp.vol_id].clone();
+    world.delete(&*volume);
     let after = symptoms(&world.view(), &found, &Masters::default(), &Known::default());
     let is_short = |all: Vec<Symptom>| all.iter().any(|it| it.code == "PARTITION_SHORT");
     assert_eq!([before, after].map(is_short), [true, false]);
