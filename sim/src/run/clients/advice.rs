@@ -6,7 +6,7 @@
 use crate::checks::incidents::items;
 use crate::checks::Violation;
 use crate::nodes::Fleet;
-use cfs_master::model::PartitionKind;
+use cfs_master::model::{PartitionKind, QuietKind};
 use cfs_master::state::State;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -138,7 +138,9 @@ async fn heals_in_time(
         .iter()
         .filter(|it| of_replicas.iter().any(|code| it["Code"] == *code) && it["Next"] != "");
     let promises: Option<Vec<u64>> = losses.map(|it| promise(it)).collect();
-    let Some(promises) = promises else {
+    // A node that is down for maintenance is no incident: the operator is to bring it back.
+    let is_maintained = site.truth().0.quiets.values().any(|it| it.kind != QuietKind::Code);
+    let Some(promises) = promises.filter(|it| !(it.is_empty() && is_maintained)) else {
         crate::tally::count("advice/needs hands");
         return Ok(());
     };

@@ -148,6 +148,8 @@ impl Desk {
         let movable = |to: &NodeView| before.iter().filter(|id| !to.parts.contains_key(id)).count();
         let near = self.nodes(Kind::Data).into_iter().filter(|it| it.zone == node.zone);
         let Some(to) = near.max_by_key(movable).filter(|to| movable(to) > 1) else { return Ok(()) };
+        // An earlier chore may have left a report that it is full.
+        self.takes_partitions(&to.addr).await?;
         let count = self.stream.range(1, movable(&to) as u64 - 1) as usize;
         self.begin(&format!(
             "/dataNode/migrate?srcAddr={addr}&targetAddr={}&count={count}",
