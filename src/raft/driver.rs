@@ -487,7 +487,12 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         }
         self.node.mut_store().stage_members(&mut self.deferred, &membership);
         self.identity.set(Own::Member(membership.clone()));
-        self.membership = Arc::new(membership);
+        let before = std::mem::replace(&mut self.membership, Arc::new(membership));
         *self.shared.membership.lock() = self.membership.clone();
+        // Those who watch the role look up the leader's address, which a follower can learn late.
+        self.shared.role.send_if_modified(|role| {
+            let addr = |all: &Membership| Some(all.members.get(&role.leader?)?.addr.clone());
+            addr(&before) != addr(&self.membership)
+        });
     }
 }
