@@ -92,7 +92,7 @@ fn take_turn(master: &Arc<Master>, all: &mut Heartbeats<'_>, kind: PartitionKind
     ask_queued(master, all);
     let is_delayed = {
         let pacer = master.pacer.lock();
-        pacer.is_strained(now) || pacer.backlog(now).is_some()
+        pacer.may_delay(addr, now) || pacer.backlog(now).is_some()
     };
     if is_delayed && heard.is_none_or(|at| now > at + pings::SILENT_AFTER) {
         pings::while_delayed(master, kind, addr);

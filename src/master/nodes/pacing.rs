@@ -192,12 +192,16 @@ impl Pacer {
         asked.map_or(Duration::ZERO, |(first, _)| now.saturating_sub(first))
     }
 
+    /// The leader may be delaying this node's report, so only pings can tell whether it is up.
+    pub fn may_delay(&self, addr: &str, now: Duration) -> bool {
+        // After the strain, the node is asked again in the next round.
+        self.is_strained(now.saturating_sub(HEARTBEAT_INTERVAL + ANSWERED_WITHIN))
+            || self.waiting.contains(addr)
+    }
+
     /// The node responds to pings, and it is not its fault that the leader has no recent report.
     pub fn excuses(&self, addr: &str, now: Duration) -> bool {
-        // After the strain, the node is asked again in the next round.
-        let was_strained =
-            self.is_strained(now.saturating_sub(HEARTBEAT_INTERVAL + ANSWERED_WITHIN));
-        let is_delayed = was_strained || self.waiting.contains(addr);
+        let is_delayed = self.may_delay(addr, now);
         let patience = if is_delayed { AWAITED_MAX } else { ANSWERED_WITHIN };
         let is_wanted = self.nodes.get(addr).is_some_and(|it| it.is_queued || it.asked.is_some());
         self.responds(addr)
