@@ -37,6 +37,8 @@ struct Followed {
     view: (Vec<String>, Duration),
     /// The replicas that counted as complete at the last look.
     counted: Vec<String>,
+    /// A replaced node has served it since the copy was declared verified. Its replica may be deleted by now.
+    has_returned: bool,
     moved_at: Duration,
     /// Replicas that a scrub has condemned or a Go master has expelled, which may leave before their replacement is complete.
     condemned: BTreeSet<String>,
@@ -61,6 +63,7 @@ impl Followed {
             && counted.iter().all(|host| fleet.is_old(host));
         let log = || Log { hosts: counted.clone(), appends_at: now, pages_left: LOG_PAGES };
         Self {
+            has_returned: false,
             view: (view(&known, !is_new && is_fenced(state, key)), now),
             log: has_log.then(log),
             counted,
@@ -193,12 +196,12 @@ impl Writer {
             }
             // A log bypasses the fence, and so do old views if a replaced node returns. The verdict then stands
             // only after the last poll.
-            let may_be_bypassed = |mv: &Move| {
-                let is_back = || fleet.serves(&mv.from, id.0);
-                it.log.is_some() || (is_fenced && mv.task == Task::Replace && is_back())
-            };
-            let verified =
-                verifying.filter(|mv| copies::is_declared_verified(mv) && !may_be_bypassed(mv));
+            let verified = verifying.filter(|mv| copies::is_declared_verified(mv));
+            it.has_returned = verified.is_some_and(|mv| {
+                let is_back = is_fenced && mv.task == Task::Replace && fleet.serves(&mv.from, id.0);
+                it.has_returned || is_back
+            });
+            let verified = verified.filter(|_| it.log.is_none() && !it.has_returned);
             let judged =
                 Vec::from_iter(counted.iter().chain(verified.map(|it| &it.to.addr)).cloned());
             copies::are_complete(*key, &judged, |kind, host| {
