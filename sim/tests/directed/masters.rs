@@ -95,18 +95,18 @@ fn the_version_does_not_rise_while_an_older_master_is_being_added() {
             world.sleep(SEC * 10).await;
             let upgraded = cluster.master(0).unwrap();
             upgraded.raft().campaign();
-            world.sleep(SEC * 5 + SEC / 4 * delay).await;
+            world.sleep(SEC * 6).await;
             let slow = Latency { min: SEC / 2, max: SEC / 2, ..Latency::default() };
             world.change_link(cluster.masters()[1], cluster.masters()[0], |it| it.latency = slow);
             let (env, id, addr) = (visitor(&world).await, cluster.id(2), master_addr(2));
-            for change in ["remove", "add"] {
-                reply(&cluster, &env, &format!("/raftNode/{change}?id={id}&addr={addr}")).await;
-            }
+            reply(&cluster, &env, &format!("/raftNode/remove?id={id}&addr={addr}")).await;
+            world.sleep(SEC / 4 * delay).await;
+            reply(&cluster, &env, &format!("/raftNode/add?id={id}&addr={addr}")).await;
             world.sleep(SEC * 20).await;
-            let votes = upgraded.raft().membership().voters().any(|it| it == id);
+            let is_member = upgraded.raft().membership().members.contains_key(&id);
             let is_raised = upgraded.state().group_version() == GROUP_VERSION;
-            assert!(!(votes && is_raised), "an older master votes after a delay of {delay}");
-            u32::from(votes)
+            assert!(!(is_member && is_raised), "an older master has joined, delay {delay}");
+            u32::from(is_member)
         });
     }
     assert!(added > 0);
