@@ -52,6 +52,13 @@ pub fn machine(addr: &str) -> &str {
     addr.split(':').next().unwrap_or_default()
 }
 
+pub fn is_in_maintenance(state: &State, wall: i64, addr: &str, zone: &str) -> bool {
+    let is_quiet = |kind, name: &str| {
+        state.quiets.get(&(kind, name.to_owned())).is_some_and(|it| it.until > wall)
+    };
+    is_quiet(QuietKind::Node, addr) || is_quiet(QuietKind::Zone, zone)
+}
+
 pub fn distinct<T: Ord>(all: impl IntoIterator<Item = T>) -> usize {
     BTreeSet::from_iter(all).len()
 }
@@ -125,11 +132,7 @@ impl<'a> Ground<'a> {
 
     /// The node or its zone is in maintenance, or the zone is disabled.
     pub fn is_avoided(&self, site: &Site<'_>) -> bool {
-        let is_quiet = |kind, name: &str| {
-            self.state.quiets.get(&(kind, name.to_owned())).is_some_and(|it| it.until > self.wall)
-        };
-        is_quiet(QuietKind::Node, site.addr)
-            || is_quiet(QuietKind::Zone, site.zone)
+        is_in_maintenance(self.state, self.wall, site.addr, site.zone)
             || self.state.zones.get(site.zone).is_some_and(|it| it.closed)
     }
 

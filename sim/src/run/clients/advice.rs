@@ -3,10 +3,12 @@
 //! A suggested command is accepted, as its dry run has said, and is not needed again. If no command is needed, the
 //! nodes have all replicas again within twice the stated time.
 
+use crate::checks::ground::is_in_maintenance;
 use crate::checks::incidents::items;
 use crate::checks::Violation;
 use crate::nodes::Fleet;
-use cfs_master::model::{PartitionKind, QuietKind};
+use crate::run::Cluster;
+use cfs_master::model::PartitionKind;
 use cfs_master::state::State;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -26,6 +28,7 @@ pub trait Site {
     async fn request(&mut self, target: &str) -> Value;
     async fn wait(&mut self, secs: u64) -> Result<(), Violation>;
     fn truth(&self) -> (&State, &Fleet, Duration);
+    fn cluster(&self) -> &Cluster;
 }
 
 fn broken(text: String) -> Violation {
@@ -138,15 +141,15 @@ async fn heals_in_time(
         .iter()
         .filter(|it| of_replicas.iter().any(|code| it["Code"] == *code) && it["Next"] != "");
     let promises: Option<Vec<u64>> = losses.map(|it| promise(it)).collect();
-    // A node that is down for maintenance is no incident: the operator is to bring it back.
-    let is_maintained = site.truth().0.quiets.values().any(|it| it.kind != QuietKind::Code);
-    let Some(promises) = promises.filter(|it| !(it.is_empty() && is_maintained)) else {
+    let Some(promises) = promises else {
         crate::tally::count("advice/needs hands");
         return Ok(());
     };
+    // A node that is down for maintenance is no incident: the operator is to bring it back.
+    let excused = if promises.is_empty() { in_maintenance(site) } else { BTreeSet::new() };
     let (secs, began) = (promises.into_iter().max().unwrap_or_default(), site.truth().2);
     crate::tally::count(if secs > 0 { "advice/heals by itself" } else { "advice/nothing to heal" });
-    while let Some(lacking) = lacks_replicas(site, failed) {
+    while let Some(lacking) = lacks_replicas(site, failed, &excused) {
         if site.truth().2 > began + Duration::from_secs(secs) {
             let told = serde_json::to_string(incidents).unwrap_or_default();
             return Err(broken(format!(
@@ -158,8 +161,23 @@ async fn heals_in_time(
     Ok(())
 }
 
-/// A partition with fewer working replicas on the nodes than it should have.
-fn lacks_replicas(site: &impl Site, failed: &[(String, String)]) -> Option<String> {
+/// The nodes in maintenance, by the leader's clock.
+fn in_maintenance(site: &impl Site) -> BTreeSet<String> {
+    let (state, cluster) = (site.truth().0, site.cluster());
+    let leader = cluster.leader().and_then(|n| cluster.master(n));
+    let wall = leader.map_or(i64::MAX, |it| it.moment().wall_secs);
+    let data = state.data_nodes.values().map(|it| (&it.addr, it.effective_zone_name()));
+    let meta = state.meta_nodes.values().map(|it| (&it.addr, it.effective_zone_name()));
+    let nodes = data.chain(meta).filter(|(addr, zone)| is_in_maintenance(state, wall, addr, zone));
+    nodes.map(|(addr, _)| addr.clone()).collect()
+}
+
+/// A partition with fewer working replicas on the nodes than it should have. Those on `excused` nodes count.
+fn lacks_replicas(
+    site: &impl Site,
+    failed: &[(String, String)],
+    excused: &BTreeSet<String>,
+) -> Option<String> {
     let (state, fleet, _) = site.truth();
     let data = state.data_partitions.values().filter(|it| !it.is_discard);
     let data = data.map(|it| ((PartitionKind::Data, it.partition_id), it.vol_id, it.replica_num));
@@ -177,7 +195,7 @@ fn lacks_replicas(site: &impl Site, failed: &[(String, String)]) -> Option<Strin
                 && !failed.iter().any(|(node, disk)| node == *host && is_on(disk))
         };
         let hosts = crate::checks::copies::counted(state, key);
-        let working = hosts.iter().filter(works).count();
+        let working = hosts.iter().filter(|host| works(host) || excused.contains(*host)).count();
         (working < wanted.into()).then(|| format!("{kind:?} partition {id} has {working} replicas"))
     })
 }

@@ -5,7 +5,7 @@ use crate::checks::Violation;
 use crate::http;
 use crate::nodes::Fleet;
 use crate::run::advice::{self, Site};
-use crate::run::cluster::master_addr;
+use crate::run::cluster::{master_addr, Cluster};
 use crate::run::report::Verdict;
 use ::http::Method;
 use cfs_master::env::Env;
@@ -39,6 +39,10 @@ impl Site for Visit<'_> {
 
     fn truth(&self) -> (&State, &Fleet, Duration) {
         (self.run.observer.newest(), self.run.cluster.fleet(), self.run.world().now())
+    }
+
+    fn cluster(&self) -> &Cluster {
+        &self.run.cluster
     }
 }
 

@@ -4,6 +4,7 @@ use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
 use super::Judged;
 use crate::nodes::{Fleet, Kind};
 use crate::run::advice::{self, Site};
+use crate::run::Cluster;
 use cfs_master::state::State;
 use serde_json::{json, Value};
 use std::time::Duration;
@@ -19,6 +20,10 @@ impl Site for Desk {
 
     fn truth(&self) -> (&State, &Fleet, Duration) {
         (self.state(), self.fleet(), self.now())
+    }
+
+    fn cluster(&self) -> &Cluster {
+        &self.cluster
     }
 }
 
