@@ -14,10 +14,9 @@ use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::{DataPartition, Finding, FindingKind};
 use crate::plan::compare::PAGE;
-use crate::plan::life::Life;
 use crate::plan::origins::{File, Files, Origins};
 use crate::plan::overdue::Overdue;
-use crate::plan::partition::lives;
+use crate::plan::partition::host_down;
 use crate::wire::reply::{errors, ApiError};
 use crate::wire::request::Extent;
 use std::borrow::Cow;
@@ -95,8 +94,7 @@ impl<'a> Examiner<'a> {
         if changes_members(&moment.state, id) {
             return Err(refuse("a replica is being moved"));
         }
-        let down = lives(&moment.view(&master.live().reports), &*dp).find(|it| it.1 != Life::Live);
-        if let Some((host, _)) = down {
+        if let Some(host) = host_down(&moment.view(&master.live().reports), &dp) {
             return Err(refuse(&format!("the replica on {host} is down")));
         }
         Ok(Self::new(master, dp, Use::Scrub))

@@ -5,9 +5,8 @@ use super::{agree, ctl, Triage, NAMED_MAX};
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::broken::fault_of;
 use crate::plan::copies::is_condemned;
-use crate::plan::life::Life;
 use crate::plan::moves::disks::on_disk;
-use crate::plan::partition::{is_lost, lives};
+use crate::plan::partition::{host_down, is_lost};
 use crate::view::incident::Incident;
 use crate::view::units::count;
 use crate::wire::reply::abridged;
@@ -81,8 +80,7 @@ impl Triage<'_> {
                 _ => String::new(),
             };
             let is_skipped = |(_, id): &PartitionKey| {
-                let dp = state.data_partitions.get(id);
-                dp.is_some_and(|dp| lives(&cx.cluster, &**dp).any(|it| it.1 != Life::Live))
+                state.data_partitions.get(id).and_then(|dp| host_down(&cx.cluster, dp)).is_some()
             };
             let by_hand = match loss.partitions.iter().all(is_skipped) {
                 true => (
