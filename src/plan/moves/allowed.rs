@@ -182,19 +182,34 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
         .get(&key)
         .filter(|it| it.transfer.skips_priming || Fence::of(it).is_bypassed);
     let changed = restarted.map(|it| it.since).or(past.last().map(|it| it.ended));
-    let is_settled = |host: &&str| {
-        let heard = dp.replica(cluster.reports, host).map(|it| cluster.wall_of(it.heard_at()));
-        changed.zip(heard).is_none_or(|(changed, at)| changed.abs_diff(at) > REPORTED_WITHIN_SECS)
+    let is_counted = |addr: &String, changed: Option<i64>| {
+        live_hosts(cluster, dp).into_iter().any(|host| {
+            let heard = dp.replica(cluster.reports, host).map(|it| cluster.wall_of(it.heard_at()));
+            changed
+                .zip(heard)
+                .is_none_or(|(changed, at)| changed.abs_diff(at) > REPORTED_WITHIN_SECS)
+                && counts(cluster, dp, host, addr) == Some(true)
+        })
     };
-    let settled: Vec<&str> = live_hosts(cluster, dp).into_iter().filter(is_settled).collect();
-    let disputed = forgotten_by(cluster, dp).map(|(peer, _)| peer.addr);
-    // A leader that removes itself announces that only once.
-    let removed = past.iter().map(|it| it.last.from.clone());
-    let removed =
-        removed.filter(|it| !dp.has_host(it) && cluster.state.data_node_by_addr(it).is_some());
-    let is_counted =
-        |addr: &String| settled.iter().any(|host| counts(cluster, dp, host, addr) == Some(true));
-    disputed.into_iter().chain(removed).find(is_counted)
+    let disputed = forgotten_by(cluster, dp).map(|(peer, _)| (peer.addr, changed));
+    // A leader that removes itself announces that only once. One that has lost its replica confirms any removal.
+    let of_past = past
+        .iter()
+        .flat_map(|it| [&it.last.from, &it.last.to.addr].into_iter().chain(abandoned(&it.last)));
+    let queued = cluster.state.moves.get(&key).into_iter();
+    let of_queued = queued.flat_map(|mv| abandoned(mv).map(|addr| (addr, Some(mv.since))));
+    let removed = of_past
+        .map(|addr| (addr, changed))
+        .chain(of_queued)
+        .filter(|(addr, _)| !dp.has_host(addr) && cluster.state.data_node_by_addr(addr).is_some())
+        .map(|(addr, changed)| (addr.clone(), changed));
+    let mut suspects = disputed.into_iter().chain(removed);
+    suspects.find(|(addr, changed)| is_counted(addr, *changed)).map(|(addr, _)| addr)
+}
+
+/// The targets of a move's failed attempts.
+fn abandoned(mv: &Move) -> impl Iterator<Item = &String> {
+    mv.attempts.iter().map(|it| &it.to)
 }
 
 /// The raft member with this address, as the leader reports it, or else another replica.
@@ -422,6 +437,7 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::{FailedAttempt, PastMove};
     use crate::wire::report::DataPartitionReport;
     use crate::world::{data_addr, data_report, World};
 
@@ -500,7 +516,7 @@ mod tests {
         let cases = [(4, 31, Some(node(4))), (4, 30, None), (3, 31, None), (5, 31, None)];
         for (from, ended_before, forgotten) in cases {
             let (mut world, dp) = told([&[1, 2, 3, 4], &[1, 2, 3, 4], &[1, 2, 3, 4]]);
-            world.put(crate::model::PastMove {
+            world.put(PastMove {
                 kind: PartitionKind::Data,
                 partition: dp.partition_id,
                 ended: world.wall() - ended_before,
@@ -512,10 +528,32 @@ mod tests {
     }
 
     #[test]
+    fn a_target_whose_rollback_all_replicas_missed_is_removed_again() {
+        let target = data_addr(1, 4);
+        let attempts = vec![FailedAttempt { to: target.clone(), ..Default::default() }];
+        let failed = Move { attempts, ..Move::default() };
+        let to = Peer { addr: target.clone(), ..Peer::default() };
+        let cancelled = Move { to, ..Move::default() };
+        for (last, has_ended) in [(&cancelled, true), (&failed, true), (&failed, false)] {
+            for (secs_ago, forgotten) in [(30, None), (31, Some(target.clone()))] {
+                let (mut world, dp) = told([&[1, 2, 3, 4], &[1, 2, 3, 4], &[1, 2, 3, 4]]);
+                let (kind, partition, last) = (PartitionKind::Data, dp.partition_id, last.clone());
+                let ended = world.wall() - secs_ago;
+                if has_ended {
+                    world.put(PastMove { kind, partition, ended, last, ..PastMove::default() });
+                } else {
+                    world.put(Move { kind, partition, since: ended, ..last });
+                }
+                assert_eq!(forgotten_member(&world.view(), &dp), forgotten, "{has_ended}");
+            }
+        }
+    }
+
+    #[test]
     fn a_report_from_the_end_of_a_move_shows_no_forgotten_member() {
         for (ended_before, forgotten) in [(0, None), (30, None), (31, Some(data_addr(1, 4)))] {
             let (mut world, dp) = told([&[1, 2, 3], &[1, 2, 3], &[1, 2, 3, 4]]);
-            world.put(crate::model::PastMove {
+            world.put(PastMove {
                 kind: PartitionKind::Data,
                 partition: dp.partition_id,
                 ended: world.wall() - ended_before,
