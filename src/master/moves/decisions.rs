@@ -67,11 +67,11 @@ impl Decisions<'_> {
         let lacks_target = self.live.moves.progress(mv).lacked_target == Some(mv.failures);
         match self.view(mv, |view| view.action()) {
             Action::Wait(reason, until) if lacks_target => Action::Wait(reason.for_room(), until),
-            Action::Ask(removal @ (Ask::RemoveMember { .. } | Ask::Forget { .. })) => {
-                outdated_survivor(&self.cluster(), mv).map_or(Action::Ask(removal), |node| {
-                    Action::Wait(Reason::OutdatedReport { node }, None)
-                })
-            }
+            Action::Ask(
+                change @ (Ask::AddMember { .. } | Ask::RemoveMember { .. } | Ask::Forget { .. }),
+            ) => outdated_survivor(&self.cluster(), mv).map_or(Action::Ask(change), |node| {
+                Action::Wait(Reason::OutdatedReport { node }, None)
+            }),
             action => action,
         }
     }
@@ -428,9 +428,11 @@ fn outdated_survivor(cluster: &Cluster<'_>, mv: &Move) -> Option<String> {
         PartitionKind::Data => &cluster.state.data_partitions.get(&mv.partition)?.hosts,
         PartitionKind::Meta => &cluster.state.meta_partitions.get(&mv.partition)?.hosts,
     };
+    // The quorum beside a new member needs the old replica too.
+    let is_needed = |host: &String| *host != mv.from || mv.phase == Phase::Joining;
     hosts
         .iter()
-        .find(|it| **it != mv.from && cluster.reports.is_outdated(mv.kind, it, cluster.now))
+        .find(|it| is_needed(it) && cluster.reports.is_outdated(mv.kind, it, cluster.now))
         .cloned()
 }
 
