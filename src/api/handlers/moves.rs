@@ -76,12 +76,17 @@ pub async fn cancel(ctx: Ctx) -> Result<Reply, ApiError> {
     let (number, force) = (p.value::<u64>("number")?, p.bool_val_or("force", false)?);
     let state = ctx.master.state();
     let is_meant = |it: &Displaced| it.queued().number == number;
-    if Displaced::all(&state).any(|(_, it)| is_meant(&it)) {
+    let is_displaced = |state: &State| Displaced::all(state).any(|(_, it)| is_meant(&it));
+    if is_displaced(&state) {
         let wall = ctx.master.env.wall().secs();
         let cancel =
             |state: &State, txn: &mut Txn| Ok(displace::cancel(state, txn, is_meant, wall));
         if ctx.master.commit(ctx.route.path, cancel).await? {
-            return Ok(Reply::text(format!("move {number} is cancelled")));
+            let rest = match is_displaced(&ctx.master.state()) {
+                true => ", but stays queued: it is completed if its old replica is gone",
+                false => "",
+            };
+            return Ok(Reply::text(format!("move {number} is cancelled{rest}")));
         }
     }
     let state = ctx.master.state();

@@ -66,7 +66,8 @@ pub(super) fn restore(state: &State, txn: &mut Txn, ended: &Move, wall_secs: i64
     }
 }
 
-/// Cancels the displaced moves that are `meant`. False: there is none.
+/// Cancels the displaced moves that are `meant`. One whose old replica may have left stays queued. False: there
+/// is none.
 pub(crate) fn cancel(
     state: &State,
     txn: &mut Txn,
@@ -78,11 +79,17 @@ pub(crate) fn cancel(
         let Some(mut first) = txn.read::<Move>(&key(first.partition)).as_deref().cloned() else {
             continue;
         };
-        if let Some(removed) = Displaced::remove(&mut first, displaced.queued().number) {
-            txn.put(first);
+        let number = displaced.queued().number;
+        if txn
+            .data_partition(first.partition)
+            .is_some_and(|dp| displaced.outlasts_cancellation(&dp))
+        {
+            Displaced::mark_cancelled(&mut first, number);
+        } else if let Some(removed) = Displaced::remove(&mut first, number) {
             remember(state, txn, removed, Ending::Cancelled, wall_secs);
-            has_any = true;
         }
+        txn.put(first);
+        has_any = true;
     }
     has_any
 }

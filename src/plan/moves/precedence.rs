@@ -132,6 +132,24 @@ impl Displaced {
         removed
     }
 
+    /// Marks the move with this number as cancelled, and leaves it in the queue behind `first`.
+    #[doc(hidden)]
+    pub fn mark_cancelled(first: &mut Move, number: u64) {
+        let Some(mut next) = Self::behind(first) else { return };
+        if next.mv.number == number {
+            next.mv = Move { cancelled: true, ..Paused::set(&next.mv, false) };
+        } else {
+            Self::mark_cancelled(&mut next.mv, number);
+        }
+        first.extra.set_part(&next);
+    }
+
+    /// Its old replica has left, or a Go master may have removed it. Only the move itself can make up for that.
+    #[doc(hidden)]
+    pub fn outlasts_cancellation(&self, dp: &DataPartition) -> bool {
+        self.mv.task.is_decommission() && (!dp.has_host(&self.mv.from) || self.mv.actor == ADOPTED)
+    }
+
     pub fn queued(&self) -> &Move {
         &self.mv
     }
@@ -170,6 +188,25 @@ pub fn waits_behind(first: &Move) -> Reason {
 mod tests {
     use super::*;
     use crate::world::{data_addr, World};
+
+    #[test]
+    fn a_displaced_move_without_its_old_replica_is_queued_again_after_a_cancellation() {
+        let mut world = World::one_zone(4);
+        let volume = world.volume(1);
+        let mut dp = DataPartition::clone(&world.data_partition(&volume, 7));
+        let (partition, from) = (dp.partition_id, dp.hosts[0].clone());
+        let drain = Move { number: 4, partition, task: Task::Replace, from, ..Move::default() };
+        let displaced = Displaced::take(&mut dp, &Paused::set(&drain, true));
+        assert!(!displaced.outlasts_cancellation(&dp));
+        dp.hosts.retain(|host| *host != drain.from);
+        assert!(displaced.outlasts_cancellation(&dp));
+
+        let mut first = Move { number: 7, partition, ..Move::default() };
+        first.extra.set_part(&displaced);
+        Displaced::mark_cancelled(&mut first, 4);
+        let again = Displaced::behind(&first).unwrap().restore(&world.state, &mut dp, 0);
+        assert_eq!((again.number, again.cancelled, Paused::is(&again)), (4, true, false));
+    }
 
     #[test]
     fn a_queued_move_yields_to_a_higher_rank_unless_it_does_that_work() {
