@@ -91,9 +91,15 @@ impl Extension for RestoredAt {
     const NAME: &'static str = "restored-at";
 }
 
+impl RestoredAt {
+    pub(crate) fn of(state: &State) -> Option<i64> {
+        state.scrub.as_ref().and_then(|it| it.extra.part::<Self>().0)
+    }
+}
+
 /// After a restore, any node may have a needed backup that the records lack.
 pub fn are_all_held(state: &State, wall_secs: i64) -> bool {
-    let ended = state.scrub.as_ref().and_then(|it| it.extra.part::<RestoredAt>().0);
+    let ended = RestoredAt::of(state);
     let timeout = state.settings.effective_dp_backup_time_out().as_secs();
     (state.restored.is_some() || ended.is_some_and(|at| at.abs_diff(wall_secs) < timeout))
         && !mutant!("a restore forgets backups")

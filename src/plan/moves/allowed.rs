@@ -1,6 +1,8 @@
 //! Whether a data partition may lose or gain a replica.
 
+use super::precedence::Displaced;
 use super::BACK_WITHIN;
+use crate::backups::RestoredAt;
 use crate::broken::is_broken;
 use crate::capability::may_copy;
 use crate::cluster::Cluster;
@@ -11,7 +13,7 @@ use crate::fence::{self, Fence};
 use crate::life::Life;
 use crate::liveness::Liveness;
 use crate::model::{
-    DataPartition, InternedList, Move, PartitionKey, PartitionKind, PartitionStatus,
+    DataPartition, InternedList, Move, PartitionKey, PartitionKind, PartitionStatus, PastMove,
 };
 use crate::mutants::mutant;
 pub use crate::partition::has_unheard_hosts;
@@ -173,16 +175,13 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
     }
     let key = (PartitionKind::Data, dp.partition_id);
     let past = cluster.state.past_moves.values().filter(|it| (it.kind, it.partition) == key);
-    let past: Vec<_> = past.collect();
+    let past: Vec<&PastMove> = past.map(|it| &**it).collect();
+    let current = cluster.state.moves.get(&key).map(|it| &**it);
     // Reports from the end of a move do not count: the replicas report its last change one by one.
     // The same holds for a move that has removed its target in order to restart at once.
-    let restarted = cluster
-        .state
-        .moves
-        .get(&key)
-        .filter(|it| it.transfer.skips_priming || Fence::of(it).is_bypassed);
+    let restarted = current.filter(|it| it.transfer.skips_priming || Fence::of(it).is_bypassed);
     let changed = restarted.map(|it| it.since).or(past.last().map(|it| it.ended));
-    let is_counted = |addr: &String, changed: Option<i64>| {
+    let is_counted = |addr: &str, changed: Option<i64>| {
         live_hosts(cluster, dp).into_iter().any(|host| {
             let heard = dp.replica(cluster.reports, host).map(|it| cluster.wall_of(it.heard_at()));
             changed
@@ -191,25 +190,35 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
                 && counts(cluster, dp, host, addr) == Some(true)
         })
     };
-    let disputed = forgotten_by(cluster, dp).map(|(peer, _)| (peer.addr, changed));
-    // A leader that removes itself announces that only once. One that has lost its replica confirms any removal.
-    let of_past = past
-        .iter()
-        .flat_map(|it| [&it.last.from, &it.last.to.addr].into_iter().chain(abandoned(&it.last)));
-    let queued = cluster.state.moves.get(&key).into_iter();
-    let of_queued = queued.flat_map(|mv| abandoned(mv).map(|addr| (addr, Some(mv.since))));
-    let removed = of_past
-        .map(|addr| (addr, changed))
-        .chain(of_queued)
-        .filter(|(addr, _)| !dp.has_host(addr) && cluster.state.data_node_by_addr(addr).is_some())
-        .map(|(addr, changed)| (addr.clone(), changed));
-    let mut suspects = disputed.into_iter().chain(removed);
-    suspects.find(|(addr, changed)| is_counted(addr, *changed)).map(|(addr, _)| addr)
+    let disputed = forgotten_by(cluster, dp).map(|(peer, _)| peer.addr);
+    // After the time of a backup, another move may have added the node again.
+    let restored_at = RestoredAt::of(cluster.state);
+    let is_missed = |(addr, at): &(String, i64)| {
+        restored_at.is_none_or(|restored| restored < *at)
+            && !dp.has_host(addr)
+            && cluster.state.data_node_by_addr(addr).is_some()
+            && is_counted(addr, changed.max(Some(*at)))
+    };
+    disputed
+        .filter(|addr| is_counted(addr, changed))
+        .or_else(|| Some(removed_by(&past, current).into_iter().find(is_missed)?.0))
 }
 
-/// The targets of a move's failed attempts.
-fn abandoned(mv: &Move) -> impl Iterator<Item = &String> {
-    mv.attempts.iter().map(|it| &it.to)
+/// The nodes that these moves may have removed from their raft group, each with the latest time of that. The replicas
+/// can miss it: a leader that removes itself announces that only once, and one that has lost its replica confirms any
+/// removal.
+fn removed_by(past: &[&PastMove], current: Option<&Move>) -> Vec<(String, i64)> {
+    let abandoned =
+        |mv: &Move, at| Vec::from_iter(mv.attempts.iter().map(|it| (it.to.clone(), at)));
+    let mut removed = Vec::new();
+    for PastMove { last, ended, .. } in past {
+        removed.extend([&last.from, &last.to.addr].map(|addr| (addr.clone(), *ended)));
+        removed.extend(abandoned(last, *ended));
+    }
+    for mv in std::iter::successors(current.cloned(), |mv| Some(Displaced::behind(mv)?.mv)) {
+        removed.extend(abandoned(&mv, mv.since));
+    }
+    removed
 }
 
 /// The raft member with this address, as the leader reports it, or else another replica.
@@ -437,7 +446,7 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{FailedAttempt, PastMove};
+    use crate::model::{FailedAttempt, Scrub};
     use crate::wire::report::DataPartitionReport;
     use crate::world::{data_addr, data_report, World};
 
@@ -545,6 +554,11 @@ mod tests {
                     world.put(Move { kind, partition, since: ended, ..last });
                 }
                 assert_eq!(forgotten_member(&world.view(), &dp), forgotten, "{has_ended}");
+
+                let mut scrub = Scrub::default();
+                scrub.extra.set_part(&RestoredAt(Some(world.wall() - 1)));
+                world.put(scrub);
+                assert_eq!(forgotten_member(&world.view(), &dp), None, "after a restore");
             }
         }
     }
