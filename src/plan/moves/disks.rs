@@ -210,6 +210,7 @@ pub fn is_empty(state: &State, node: &DataNode, given_up: bool) -> bool {
     !holds_data(state, addr)
         && state.data_partitions_leaving(addr).next().is_none()
         && !state.moves.values().any(|mv| mv.from == *addr || mv.to.addr == *addr)
+        && !Displaced::all(state).any(|(_, it)| it.queued().from == *addr)
         && !state.create_intents.values().any(|it| it.hosts.contains(addr))
         && (given_up || !state.leftovers.values().any(|left| left.addr == *addr))
 }

@@ -170,7 +170,7 @@ impl Displaced {
             since: wall_secs,
             ..self.mv
         };
-        let mv = Paused::set(&mv, is_paused && mv.task.is_decommission());
+        let mv = Paused::set(&mv, is_paused && mv.task.is_decommission() && !mv.cancelled);
         dp.restore_replica = RestoreReplica::FORBIDDEN;
         if mv.task != Task::Add {
             fields::queued(dp, &mv, self.term);
