@@ -428,8 +428,13 @@ fn outdated_survivor(cluster: &Cluster<'_>, mv: &Move) -> Option<String> {
         PartitionKind::Data => &cluster.state.data_partitions.get(&mv.partition)?.hosts,
         PartitionKind::Meta => &cluster.state.meta_partitions.get(&mv.partition)?.hosts,
     };
-    // The quorum beside a new member needs the old replica too.
-    let is_needed = |host: &String| *host != mv.from || mv.phase == Phase::Joining;
+    let secs = limits::NODE_TIMEOUT.as_secs() as i64;
+    let was_late = cluster.reports.lag.reach_secs(secs, cluster.now) > secs;
+    let is_needed = |host: &String| match mv.phase {
+        // The quorum beside a new member needs all hosts. One that is always late must not block healing.
+        Phase::Joining => was_late,
+        _ => *host != mv.from,
+    };
     hosts
         .iter()
         .find(|it| is_needed(it) && cluster.reports.is_outdated(mv.kind, it, cluster.now))
