@@ -136,6 +136,22 @@ fn a_forced_removal_in_flight_has_a_leftover() {
     });
 }
 
+/// A node without the replica confirms any removal.
+#[test]
+fn a_rollback_through_a_leader_that_has_lost_its_replica_is_repeated() {
+    on_partition(AGED, |it| async move {
+        it.decommission("").await;
+        let mv = it.until(Phase::Verifying, false).await;
+        it.pass(10).await;
+        let fleet = it.cluster.fleet();
+        fleet.lose_replica(&fleet.leader_of(Kind::Data, it.id).unwrap(), it.id);
+        it.ask(&format!("/moves/cancel?number={}", mv.number)).await;
+        it.pass(120).await;
+        assert!(!it.hosts().await.contains(&mv.to.addr));
+        assert!(fleet.leader_of(Kind::Data, it.id).is_some(), "the raft group has no quorum");
+    });
+}
+
 /// A starting node sets aside a replica that is listed on another disk.
 #[test]
 fn a_replica_whose_creation_is_unanswered_is_not_listed_on_a_wrong_disk() {

@@ -1,10 +1,13 @@
 //! Masters that crash, stall or are cut off at an exact step.
 
 use crate::support::partition::{on_partition, AGED, TICK};
-use crate::support::{led, reply, visitor};
+use crate::support::{done, led, reply, visitor};
+use ::http::Method;
+use bytes::Bytes;
 use cfs_master::limits::GROUP_VERSION;
 use cfs_master::model::Phase;
 use cfs_master::wire::opcode::Opcode;
+use cfs_sim::http;
 use cfs_sim::nodes::Mishap;
 use cfs_sim::run::conditions::Condition;
 use cfs_sim::run::crash_point::CrashPoint;
@@ -83,7 +86,7 @@ fn a_leader_that_has_just_been_cut_off_removes_no_replica() {
 fn the_version_does_not_rise_while_an_older_master_is_being_added() {
     let mut added = 0;
     // The leader tries every 5 s, and one of these additions is in flight then.
-    for delay in 0..20 {
+    for delay in 0..50 {
         added += world::run(1, move |world| async move {
             let conditions = vec![Condition::OldVersion(GROUP_VERSION - 1)];
             let cluster = Cluster::new(world.clone(), &Options { conditions, ..Options::calm() });
@@ -100,14 +103,44 @@ fn the_version_does_not_rise_while_an_older_master_is_being_added() {
             world.change_link(cluster.masters()[1], cluster.masters()[0], |it| it.latency = slow);
             let (env, id, addr) = (visitor(&world).await, cluster.id(2), master_addr(2));
             reply(&cluster, &env, &format!("/raftNode/remove?id={id}&addr={addr}")).await;
-            world.sleep(SEC / 4 * delay).await;
+            world.sleep(SEC / 10 * delay).await;
             reply(&cluster, &env, &format!("/raftNode/add?id={id}&addr={addr}")).await;
             world.sleep(SEC * 20).await;
-            let is_member = upgraded.raft().membership().members.contains_key(&id);
+            let votes = upgraded.raft().membership().voters().any(|it| it == id);
             let is_raised = upgraded.state().group_version() == GROUP_VERSION;
-            assert!(!(is_member && is_raised), "an older master has joined, delay {delay}");
-            u32::from(is_member)
+            assert!(!(votes && is_raised), "an older master votes after a delay of {delay}");
+            u32::from(votes)
         });
     }
     assert!(added > 0);
+}
+
+#[test]
+fn a_follower_that_has_missed_the_new_address_of_its_leader_forwards_to_it() {
+    world::run(1, |world| async move {
+        let cluster = Cluster::new(world.clone(), &Options { masters: 5, ..Options::calm() });
+        cluster.start_all();
+        let (leader, _) = led(&cluster).await;
+        let (moved, follower) = ((leader + 1) % 5, (leader + 2) % 5);
+        let (env, id) = (visitor(&world).await, cluster.id(moved));
+        let change = |verb| format!("/raftNode/{verb}?id={id}&addr={}", master_addr(moved));
+        world.sleep(SEC * 10).await;
+        cluster.kill_master(follower, Crash::Process);
+        done(&cluster, &env, &change("remove")).await;
+        cluster.kill_master(moved, Crash::Process);
+        world.disk(cluster.masters()[moved]).replace(Default::default());
+        cluster.readdress(moved);
+        cluster.start_master(moved);
+        done(&cluster, &env, &change("add")).await;
+        world.sleep(SEC * 20).await;
+        cluster.master(moved).unwrap().raft().campaign();
+        world.sleep(SEC * 10).await;
+        assert_eq!(cluster.leader(), Some(moved));
+
+        cluster.start_master(follower);
+        world.sleep(SEC * 20).await;
+        let (addr, by) = (master_addr(follower), env.now() + SEC * 30);
+        let answer = http::call(&env, &addr, Method::GET, "/user/list", Bytes::new(), by, by).await;
+        assert_eq!(answer.expect("an answer").status, 200);
+    });
 }

@@ -57,6 +57,19 @@ fn no_replica_leaves_while_the_reports_of_the_others_are_outdated() {
     });
 }
 
+#[test]
+fn no_member_joins_while_the_reports_of_the_hosts_are_outdated() {
+    on_partition(AGED, |it| async move {
+        delay_reports(&it, 200);
+        it.pass(30).await;
+        it.decommission("").await;
+        it.pass(60).await;
+        assert_eq!(it.hosts().await.len(), 3, "a member has joined");
+        delay_reports(&it, 0);
+        it.until(Phase::Verifying, false).await;
+    });
+}
+
 /// Sends `sent` bytes of a body of `announced` bytes to the leader.
 async fn post(it: &OnPartition, path: &str, sent: usize, announced: usize) -> Stream {
     let addr = master_addr(led(&it.cluster).await.0).parse().unwrap();

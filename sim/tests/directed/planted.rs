@@ -26,7 +26,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("log begins behind an unsynced state", "a_bootstrap", "does not start"),
     ("role of a raft that stands still", "a_paused_leader", "two masters lead"),
     ("nodes obey who may lead no more", "a_leader_that_has_just", "without a quorum"),
-    ("the version rises during an addition", "the_version", "an older master has joined"),
+    ("the version rises during an addition", "the_version", "an older master votes"),
     ("requests go round between masters", "a_request_is", "at most once"),
     ("a follower waits for a frozen leader", "a_follower_serves", "has no view"),
     ("no leader is said at once", "a_starting_node", "was refused"),
