@@ -26,8 +26,10 @@ def prepare(run: Run, cases: list[Case]) -> None:
         if any(case.name == "fake" for case in cases):
             run.comparison.begin()
     layouts = list(dict.fromkeys(case.layout for case in cases if case.layout))
+    # The first volume creates the owner. A Go master fails if two requests do that at once.
+    volumes = [Volume(cluster, layout) for layout in layouts[:1]]
     with ThreadPoolExecutor(len(layouts) or 1) as pool:
-        volumes = list(pool.map(lambda layout: Volume(cluster, layout), layouts))
+        volumes += pool.map(lambda layout: Volume(cluster, layout), layouts[1:])
     run.volumes = dict(zip(layouts, volumes, strict=True))
     cluster.masters.get("/cluster/freeze", enable=True)  # No further partitions are created.
     for volume in sorted(volumes, key=lambda volume: volume.layout.is_tiny):
