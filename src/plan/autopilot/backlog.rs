@@ -8,7 +8,7 @@ use super::part::{keys_from, Part, FIRST};
 use super::status::{Cause, Obstacle, Progress};
 use super::{HOUR_SECS, IDLE_INTERVAL};
 use crate::changed::changes;
-use crate::ids::{NodeId, NodeSetId};
+use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::model::{Duty, PartitionKey, PartitionKind, Volume};
 use crate::racks::RackLevel;
 use crate::state::State;
@@ -53,8 +53,15 @@ struct Condition {
     is_lost: bool,
     is_spared: bool,
     faults: usize,
-    /// Recorded replicas that it does not report, besides those that are moving to it.
-    missing: usize,
+}
+
+/// How a node's report differs from its records. The default is no difference.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Gap {
+    /// Recorded replicas minus reported ones, besides those that are moving to it.
+    missing: i64,
+    /// The time of the report, while some are missing: the next one can lack others.
+    heard_at: Option<Duration>,
 }
 
 #[derive(Clone, Default)]
@@ -70,6 +77,7 @@ pub(super) struct Backlog {
     /// Lost nodes come first.
     dirty_nodes: BTreeSet<(bool, PartitionKind, String)>,
     conditions: BTreeMap<String, Condition>,
+    gaps: BTreeMap<String, Gap>,
     /// With the node set and the rack of each node.
     topology: (RackLevel, Vec<(NodeSetId, String)>),
     scan: Option<PartitionKey>,
@@ -160,15 +168,30 @@ impl Backlog {
             arriving.entry(&mv.to.addr).or_default().push(*key);
         }
         let before = std::mem::take(&mut self.conditions);
+        let gaps_before = std::mem::take(&mut self.gaps);
         for node in &layout.nodes {
-            let now =
-                Condition::of(layout, node, arriving.get(node.addr).map_or(&[], Vec::as_slice));
-            let then = before.get(node.addr).copied().unwrap_or_default();
-            if now != (Condition { missing: then.missing.min(now.missing), ..then }) {
+            let now = Condition::of(node);
+            if now != before.get(node.addr).copied().unwrap_or_default() {
                 self.dirty_nodes.insert((!now.is_lost, node.kind, node.addr.to_owned()));
             }
             self.conditions
                 .extend((now != Condition::default()).then(|| (node.addr.to_owned(), now)));
+
+            let gap = Gap::of(layout, node, arriving.get(node.addr).map_or(&[], Vec::as_slice));
+            if node.is_up && gap != gaps_before.get(node.addr).copied().unwrap_or_default() {
+                self.touch_unreported(layout, node);
+            }
+            self.gaps.extend((gap != Gap::default()).then(|| (node.addr.to_owned(), gap)));
+        }
+    }
+
+    fn touch_unreported(&mut self, layout: &Layout<'_>, node: &Node<'_>) {
+        let reported = reported_by(layout, node);
+        for key in keys_on(layout.cluster.state, node.kind, node.addr) {
+            let is_known = self.get(key).is_some_and(|it| it.dead_on == Some(node.id));
+            if reported.binary_search(&key.1).is_err() && !is_known {
+                self.touch(key);
+            }
         }
     }
 
@@ -181,14 +204,7 @@ impl Backlog {
         while let Some((_, kind, addr)) =
             (keys.len() < looks).then(|| self.dirty_nodes.pop_first()).flatten()
         {
-            match kind {
-                PartitionKind::Data => {
-                    keys.extend(state.data_partitions_on(&addr).map(|it| (kind, it.partition_id)))
-                }
-                PartitionKind::Meta => {
-                    keys.extend(state.meta_partitions_on(&addr).map(|it| (kind, it.partition_id)))
-                }
-            }
+            keys.extend(keys_on(state, kind, &addr));
         }
         while keys.len() < looks && self.dirty.get_min().is_some_and(|(at, _)| *at <= now) {
             keys.extend(self.dirty.remove_min().map(|(_, key)| key));
@@ -275,24 +291,46 @@ impl Backlog {
 }
 
 impl Condition {
-    fn of(layout: &Layout<'_>, node: &Node<'_>, arriving: &[PartitionKey]) -> Self {
-        let (cluster, addr) = (&layout.cluster, node.addr);
-        let (recorded, reported) = match node.kind {
-            PartitionKind::Data => {
-                (cluster.state.data_partition_count_on(addr), &cluster.data_node(addr).partitions)
-            }
-            PartitionKind::Meta => {
-                (cluster.state.meta_partition_count_on(addr), &cluster.meta_node(addr).partitions)
-            }
-        };
-        let expected =
-            arriving.iter().filter(|(_, id)| reported.binary_search(id).is_err()).count();
+    fn of(node: &Node<'_>) -> Self {
         Self {
             is_down: !node.is_up,
             is_lost: node.is_lost,
             is_spared: node.is_spared,
             faults: node.broken_disks.len() + node.failing.len(),
-            missing: recorded.saturating_sub(reported.len() + expected),
+        }
+    }
+}
+
+impl Gap {
+    fn of(layout: &Layout<'_>, node: &Node<'_>, arriving: &[PartitionKey]) -> Self {
+        let (cluster, reported) = (&layout.cluster, reported_by(layout, node));
+        let recorded = match node.kind {
+            PartitionKind::Data => cluster.state.data_partition_count_on(node.addr),
+            PartitionKind::Meta => cluster.state.meta_partition_count_on(node.addr),
+        };
+        let expected =
+            arriving.iter().filter(|(_, id)| reported.binary_search(id).is_err()).count();
+        let missing = recorded as i64 - (reported.len() + expected) as i64;
+        let heard_at = || cluster.reports.heard(node.kind, node.addr, cluster.now).0;
+        Self { missing, heard_at: (missing > 0).then(heard_at).flatten() }
+    }
+}
+
+/// Sorted.
+fn reported_by<'a>(layout: &'a Layout<'_>, node: &Node<'_>) -> &'a [PartitionId] {
+    match node.kind {
+        PartitionKind::Data => &layout.cluster.data_node(node.addr).partitions,
+        PartitionKind::Meta => &layout.cluster.meta_node(node.addr).partitions,
+    }
+}
+
+fn keys_on(state: &State, kind: PartitionKind, addr: &str) -> Vec<PartitionKey> {
+    match kind {
+        PartitionKind::Data => {
+            state.data_partitions_on(addr).map(|it| (kind, it.partition_id)).collect()
+        }
+        PartitionKind::Meta => {
+            state.meta_partitions_on(addr).map(|it| (kind, it.partition_id)).collect()
         }
     }
 }

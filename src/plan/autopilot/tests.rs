@@ -29,6 +29,10 @@ struct Lab {
     cut_off: BTreeSet<String>,
     /// Raft leaders. Otherwise the first working host leads.
     elected: BTreeMap<PartitionId, String>,
+    /// Partitions that the first node does not report.
+    unreported: Vec<u64>,
+    /// A replica that the first node reports, and no record names.
+    stray: Option<DataPartition>,
 }
 
 fn node(n: u64) -> String {
@@ -46,8 +50,9 @@ impl Lab {
         world.put(ClusterValue::new("test", 0));
         world.zone("default", MediaType::SSD, 1, nodes, 0);
         let (volume, (pilot, used, down, emptied, cut_off)) = (world.volume(8), Default::default());
+        let (elected, unreported, stray) = Default::default();
         let mut lab =
-            Self { world, volume, pilot, used, down, emptied, cut_off, elected: BTreeMap::new() };
+            Self { world, volume, pilot, used, down, emptied, cut_off, elected, unreported, stray };
         (1..=partitions).for_each(|id| lab.place(id, &[1, 2, 3].map(node)));
         lab.set(|it| it.settings.set_mode(&[duty], DutyMode::On));
         lab
@@ -94,7 +99,11 @@ impl Lab {
             state.data_nodes.values().map(|it| &it.addr).filter(|it| !self.down.contains(*it))
         {
             let held = state.data_partitions_on(addr).filter(|_| works(&addr));
-            let reports: Vec<_> = held.map(|it| data_report(it, leads(it, addr))).collect();
+            let is_first = *addr == node(1);
+            let held =
+                held.filter(|it| !(is_first && self.unreported.contains(&it.partition_id.0)));
+            let mut reports: Vec<_> = held.map(|it| data_report(it, leads(it, addr))).collect();
+            reports.extend(self.stray.iter().filter(|_| is_first).map(|it| data_report(it, false)));
             let used = self.used.get(addr).copied().unwrap_or_default();
             let disk = |(path, used): (&str, u64)| DiskStat {
                 status: 2,
@@ -261,6 +270,24 @@ fn replicas_that_many_running_nodes_lose_wait_for_an_operator() {
     assert_eq!(lab.progress(Duty::Heal).blocked, [(Obstacle::CommonCause, 40)]);
     lab.set(|it| it.passes.extend([Duty::Heal]));
     assert_eq!(lab.run(2)[0].cause, Cause::ReplicaLost);
+}
+
+#[test]
+fn a_lost_replica_is_noticed_whatever_its_node_reported_before() {
+    for before in [vec![], vec![7], vec![7, 8]] {
+        for has_stray in [false, true] {
+            let mut lab = Lab::new(6, Duty::Heal);
+            let like = DataPartition::clone(&lab.world.state.data_partitions[&PartitionId(9)]);
+            lab.stray = has_stray.then(|| DataPartition { partition_id: PartitionId(99), ..like });
+            lab.elected = (1..=40).map(|id| (PartitionId(id), node(2))).collect();
+            assert_eq!(lab.run(5), []);
+            lab.unreported.clone_from(&before);
+            assert_eq!(lab.run(1), []);
+            lab.unreported = vec![9];
+            let healed = Vec::from_iter(lab.run(15).into_iter().map(|it| it.key.1 .0));
+            assert_eq!(healed, [9], "{before:?}, {has_stray}");
+        }
+    }
 }
 
 #[test]
