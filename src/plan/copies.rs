@@ -9,6 +9,7 @@ use crate::model::{
     DataPartition, Ending, Finding, FindingKind, InternedList, Move, PartitionKey, PartitionKind,
     PastMove, Phase, Task,
 };
+use crate::moves::movable::left_at;
 use crate::mutants::mutant;
 use crate::partition::life;
 use crate::reports::Reports;
@@ -194,9 +195,9 @@ pub fn known_for_secs(cluster: &Cluster<'_>, mv: &Move) -> u64 {
         past.partition == mv.partition && last.from == *to
     };
     let left = ended_within(cluster.state, renewal, wall_secs).filter(was_host).map(|it| it.ended);
-    // A move that has restarted without priming has waited for its own old replica already.
-    let is_own = mv.from == mv.to.addr && !mv.transfer.skips_priming;
-    let left = left.chain(is_own.then_some(mv.since)).max();
+    // A restart without priming must not wait again, but it can be the first attempt on that node.
+    let own = if mv.transfer.skips_priming { left_at(mv) } else { Some(mv.since) };
+    let left = left.chain(own.filter(|_| mv.from == mv.to.addr)).max();
     let passed = left.map_or(u64::MAX, |at| at.abs_diff(wall_secs));
     renewal.unsigned_abs().saturating_sub(passed)
         * u64::from(!mutant!("a replica returns to its node at once"))
@@ -213,8 +214,20 @@ pub fn ended_within(state: &State, secs: i64, wall_secs: i64) -> impl Iterator<I
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Evidence, Leftover};
+    use crate::model::{Evidence, Leftover, StepTaken};
     use crate::world::World;
+
+    #[test]
+    fn a_restarted_move_waits_before_it_fills_its_old_node() {
+        let world = World::new();
+        let mut mv = Move { from: "old".into(), since: world.wall(), ..Move::default() };
+        (mv.to.addr, mv.transfer.skips_priming) = (mv.from.clone(), true);
+        for (secs_ago, is_known) in [(5, true), (600, false)] {
+            let (step, at) = ("old has left".to_owned(), world.wall() - secs_ago);
+            mv.steps = vec![StepTaken { step, at, error: String::new() }];
+            assert_eq!(known_for_secs(&world.view(), &mv) > 0, is_known, "{secs_ago} s");
+        }
+    }
 
     #[test]
     fn a_source_that_a_later_move_has_targeted_no_longer_refuses_old_senders() {

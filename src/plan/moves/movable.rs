@@ -342,12 +342,22 @@ pub fn apply_change<P: Movable>(
     effect
 }
 
+fn left_step(mv: &Move) -> String {
+    format!("{} has left", mv.from)
+}
+
+/// When the old replica left, unix seconds. `None` also if that is over [`STEPS_MAX`] steps ago.
+pub(crate) fn left_at(mv: &Move) -> Option<i64> {
+    let step = left_step(mv);
+    mv.steps.iter().rfind(|it| it.step == step).map(|it| it.at)
+}
+
 /// Adds a change to the steps of its move.
 fn note(change: &MoveChange, mv: &mut Move, stamp: &Stamp) {
     let step = match change {
         MoveChange::Begin { to, .. } if to.addr.is_empty() => "begun".to_owned(),
         MoveChange::Begin { to, .. } => format!("{} was selected", to.addr),
-        MoveChange::Left => format!("{} has left", mv.from),
+        MoveChange::Left => left_step(mv),
         MoveChange::Joined => format!("{} has joined", mv.to.addr),
         MoveChange::Created { disk, .. } => {
             format!("{} has created its replica {disk}", mv.to.addr).trim_end().to_owned()
