@@ -66,6 +66,8 @@ impl Possible {
             Ok(Judged::AsExpected)
         } else if reply["code"] != 0 && expectations.iter().any(|it| it.needs_nodes) {
             Ok(Judged::Failed)
+        } else if command.verb == Verb::RemoveNode && awaits_replicas(reply) {
+            Ok(Judged::Failed)
         } else {
             let reply: String = reply.to_string().chars().take(600).collect();
             Err(Violation::new(
@@ -74,6 +76,11 @@ impl Possible {
             ))
         }
     }
+}
+
+/// A new leader can presume that the model's silent meta node is up, and choose it for another client's partition.
+fn awaits_replicas(reply: &Value) -> bool {
+    reply["msg"].as_str().is_some_and(|it| it.contains("will be removed once its replicas"))
 }
 
 fn explains(expected: &Expected, reply: &Value) -> bool {
