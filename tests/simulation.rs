@@ -126,6 +126,7 @@ scenarios! {
     scenario_0031_two_nodes_are_slow_together,
     scenario_0032_a_leader_pauses_beside_a_go_leader,
     scenario_0033_a_replica_is_added_after_a_failed_drain,
+    scenario_0034_a_stale_source_beside_a_replica_without_a_crc,
 }
 
 /// Too slow without optimisation; `cargo sim --profile sim` runs all scenarios.
