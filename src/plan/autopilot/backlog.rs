@@ -9,6 +9,7 @@ use super::status::{Cause, Obstacle, Progress};
 use super::{HOUR_SECS, IDLE_INTERVAL};
 use crate::changed::changes;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
+use crate::limits::NODE_REPLY_TIMEOUT;
 use crate::model::{Duty, PartitionKey, PartitionKind, Volume};
 use crate::racks::RackLevel;
 use crate::state::State;
@@ -16,7 +17,9 @@ use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::BuildHasher;
 use std::time::Duration;
+use xxhash_rust::xxh3::Xxh3DefaultBuilder;
 
 pub(super) const SCAN_INTERVAL: Duration = Duration::from_secs(6 * HOUR_SECS);
 
@@ -60,8 +63,8 @@ struct Condition {
 struct Gap {
     /// Recorded replicas minus reported ones, besides those that are moving to it.
     missing: i64,
-    /// The time of the report, while some are missing: the next one can lack others.
-    heard_at: Option<Duration>,
+    /// A hash of the reported IDs, while some are missing: the next report can lack others.
+    reported: Option<u64>,
 }
 
 #[derive(Clone, Default)]
@@ -77,7 +80,8 @@ pub(super) struct Backlog {
     /// Lost nodes come first.
     dirty_nodes: BTreeSet<(bool, PartitionKind, String)>,
     conditions: BTreeMap<String, Condition>,
-    gaps: BTreeMap<String, Gap>,
+    /// With the partitions that the node does not report.
+    gaps: BTreeMap<String, (Gap, OrdSet<PartitionKey>)>,
     /// With the node set and the rack of each node.
     topology: (RackLevel, Vec<(NodeSetId, String)>),
     scan: Option<PartitionKey>,
@@ -168,7 +172,7 @@ impl Backlog {
             arriving.entry(&mv.to.addr).or_default().push(*key);
         }
         let before = std::mem::take(&mut self.conditions);
-        let gaps_before = std::mem::take(&mut self.gaps);
+        let mut gaps_before = std::mem::take(&mut self.gaps);
         for node in &layout.nodes {
             let now = Condition::of(node);
             if now != before.get(node.addr).copied().unwrap_or_default() {
@@ -178,21 +182,33 @@ impl Backlog {
                 .extend((now != Condition::default()).then(|| (node.addr.to_owned(), now)));
 
             let gap = Gap::of(layout, node, arriving.get(node.addr).map_or(&[], Vec::as_slice));
-            if node.is_up && gap != gaps_before.get(node.addr).copied().unwrap_or_default() {
-                self.touch_unreported(layout, node);
+            let (then, mut unreported) = gaps_before.remove(node.addr).unwrap_or_default();
+            if node.is_up && gap != then {
+                unreported = self.touch_unreported(layout, node, &unreported);
             }
-            self.gaps.extend((gap != Gap::default()).then(|| (node.addr.to_owned(), gap)));
+            if node.is_up && gap != Gap::default() {
+                self.gaps.insert(node.addr.to_owned(), (gap, unreported));
+            }
         }
     }
 
-    fn touch_unreported(&mut self, layout: &Layout<'_>, node: &Node<'_>) {
+    /// Returns all that the node does not report. Only the new ones are examined: many known ones would
+    /// keep all other partitions waiting.
+    fn touch_unreported(
+        &mut self,
+        layout: &Layout<'_>,
+        node: &Node<'_>,
+        known: &OrdSet<PartitionKey>,
+    ) -> OrdSet<PartitionKey> {
         let reported = reported_by(layout, node);
-        for key in keys_on(layout.cluster.state, node.kind, node.addr) {
-            let is_known = self.get(key).is_some_and(|it| it.dead_on == Some(node.id));
-            if reported.binary_search(&key.1).is_err() && !is_known {
-                self.touch(key);
-            }
+        let mut keys = keys_on(layout.cluster.state, node.kind, node.addr);
+        keys.retain(|(_, id)| reported.binary_search(id).is_err());
+        for key in keys.iter().filter(|key| !known.contains(*key)) {
+            self.touch(*key);
+            // A new replica counts as live at first, although no report has it.
+            self.dirty.insert((layout.cluster.now + 2 * NODE_REPLY_TIMEOUT, *key));
         }
+        keys.into_iter().collect()
     }
 
     /// Examines about `looks` partitions that have changed, and as many of the scan.
@@ -311,8 +327,7 @@ impl Gap {
         let expected =
             arriving.iter().filter(|(_, id)| reported.binary_search(id).is_err()).count();
         let missing = recorded as i64 - (reported.len() + expected) as i64;
-        let heard_at = || cluster.reports.heard(node.kind, node.addr, cluster.now).0;
-        Self { missing, heard_at: (missing > 0).then(heard_at).flatten() }
+        Self { missing, reported: (missing > 0).then(|| Xxh3DefaultBuilder.hash_one(reported)) }
     }
 }
 
