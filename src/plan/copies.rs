@@ -10,6 +10,7 @@ use crate::model::{
     PastMove, Phase, Task,
 };
 use crate::moves::movable::left_at;
+use crate::moves::precedence::Displaced;
 use crate::mutants::mutant;
 use crate::partition::life;
 use crate::reports::Reports;
@@ -196,8 +197,12 @@ pub fn known_for_secs(cluster: &Cluster<'_>, mv: &Move) -> u64 {
     };
     let left = ended_within(cluster.state, renewal, wall_secs).filter(was_host).map(|it| it.ended);
     // A restart without priming must not wait again, but it can be the first attempt on that node.
-    let own = if mv.transfer.skips_priming { left_at(mv) } else { Some(mv.since) };
-    let left = left.chain(own.filter(|_| mv.from == mv.to.addr)).max();
+    let own = if mv.transfer.skips_priming { left_at(mv).unwrap_or(mv.asked) } else { mv.since };
+    let displaced = Displaced::chain(mv).filter(|it| it.mv.from == mv.to.addr);
+    let left = left
+        .chain((mv.from == mv.to.addr).then_some(own))
+        .chain(displaced.filter_map(|it| left_at(&it.mv)))
+        .max();
     let passed = left.map_or(u64::MAX, |at| at.abs_diff(wall_secs));
     renewal.unsigned_abs().saturating_sub(passed)
         * u64::from(!mutant!("a replica returns to its node at once"))
@@ -225,6 +230,19 @@ mod tests {
         for (secs_ago, is_known) in [(5, true), (600, false)] {
             let (step, at) = ("old has left".to_owned(), world.wall() - secs_ago);
             mv.steps = vec![StepTaken { step, at, error: String::new() }];
+            assert_eq!(known_for_secs(&world.view(), &mv) > 0, is_known, "{secs_ago} s");
+        }
+    }
+
+    #[test]
+    fn a_move_waits_before_it_fills_the_node_that_a_displaced_one_has_left() {
+        let (world, mut mv) = (World::new(), Move::default());
+        mv.to.addr = "old".into();
+        for (secs_ago, is_known) in [(5, true), (600, false)] {
+            let (step, at) = ("old has left".to_owned(), world.wall() - secs_ago);
+            let steps = vec![StepTaken { step, at, error: String::new() }];
+            let queued = Move { number: 1, from: "old".into(), steps, ..Move::default() };
+            mv.extra.set_part(&Displaced { mv: queued, ..Displaced::default() });
             assert_eq!(known_for_secs(&world.view(), &mv) > 0, is_known, "{secs_ago} s");
         }
     }

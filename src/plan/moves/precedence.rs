@@ -112,12 +112,14 @@ impl Displaced {
         (it.mv.number > 0).then_some(it)
     }
 
+    /// All moves that wait behind this one.
+    pub(crate) fn chain(mv: &Move) -> impl Iterator<Item = Self> {
+        std::iter::successors(Self::behind(mv), |it| Self::behind(&it.mv))
+    }
+
     /// All that will be queued again, each with the move that it waits for.
     pub fn all(state: &State) -> impl Iterator<Item = (&Move, Self)> {
-        state.moves.values().flat_map(|mv| {
-            let chain = std::iter::successors(Self::behind(mv), |it| Self::behind(&it.mv));
-            chain.map(move |it| (&**mv, it))
-        })
+        state.moves.values().flat_map(|mv| Self::chain(mv).map(move |it| (&**mv, it)))
     }
 
     /// Takes the move with this number out of the queue behind `first`.
