@@ -24,19 +24,13 @@ const RESTORED_WITHIN_IF_BUSY: Duration = Duration::from_secs(70);
 const RESTORED_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Survey<'_> {
-    /// The leaving replica has a CRC of the extent, and so has one that was not its source. The source's
-    /// CRC alone would prove a copy of stale bytes.
-    fn has_old_crcs(&self, extent: &Extent) -> bool {
-        let all = self.hosts.iter().zip(&self.listings);
-        let holders = all.filter(|(_, it)| it.bytes(extent.id) > 0);
-        let has_crc = |(_, it): (&String, &Listing)| it.crc(extent.id) != 0;
-        let mut leaving = holders.clone().filter(|(host, _)| **host == self.target.mv.from);
-        let mut others = holders.clone().filter(|(host, _)| **host != extent.source).peekable();
-        leaving.all(has_crc)
-            && match others.peek() {
-                Some(_) => others.any(has_crc),
-                None => holders.clone().any(has_crc),
-            }
+    /// The leaving replica has a CRC of the extent, and so has a second old one. Any single replica may have
+    /// been the source, and its CRC would prove a copy of stale bytes.
+    fn has_old_crcs(&self, id: u64) -> bool {
+        let holders = self.listings.iter().filter(|it| it.bytes(id) > 0);
+        let with_crc = holders.clone().filter(|it| it.crc(id) != 0).count();
+        let leaving = self.leaving().map(|at| &self.listings[at]).filter(|it| it.bytes(id) > 0);
+        leaving.is_none_or(|it| it.crc(id) != 0) && with_crc >= holders.count().clamp(1, 2)
     }
 
     /// Strikes the extents that CRCs prove, until the rest is worth reading.
@@ -47,17 +41,17 @@ impl Survey<'_> {
         loop {
             let doubtful = self.doubtful();
             let counts = |id: u64| !Extent::SHARED.contains(&id) && !doubtful.contains(&id);
-            let has_crcs = |it: &Extent| new.crc(it.id) != 0 && self.has_old_crcs(it);
-            let is_proven = |it: &&Extent| {
-                counts(it.id)
-                    && has_crcs(it)
-                    && (self.matches(it.id, new.crc(it.id)) || mutant!("any CRC proves a copy"))
+            let has_crcs = |id: u64| new.crc(id) != 0 && self.has_old_crcs(id);
+            let is_proven = |id: &u64| {
+                counts(*id)
+                    && has_crcs(*id)
+                    && (self.matches(*id, new.crc(*id)) || mutant!("any CRC proves a copy"))
             };
-            let proven = Vec::from_iter(open.iter().filter(is_proven).map(|it| it.id));
+            let proven = Vec::from_iter(open.iter().map(|it| it.id).filter(is_proven));
             self.target.remember(|it| it.proven.extend(proven));
             self.retain_unproven(open);
             let awaited =
-                Vec::from_iter(open.iter().filter(|it| counts(it.id) && !has_crcs(it)).cloned());
+                Vec::from_iter(open.iter().filter(|it| counts(it.id) && !has_crcs(it.id)).cloned());
             let bytes = bytes(&awaited);
             let are_arriving = bytes < least && least < u64::MAX;
             if bytes < least {
