@@ -9,7 +9,6 @@ use super::status::{Cause, Obstacle, Progress};
 use super::{HOUR_SECS, IDLE_INTERVAL};
 use crate::changed::changes;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
-use crate::limits::NODE_REPLY_TIMEOUT;
 use crate::model::{Duty, PartitionKey, PartitionKind, Volume};
 use crate::racks::RackLevel;
 use crate::state::State;
@@ -63,7 +62,7 @@ struct Condition {
 struct Gap {
     /// Recorded replicas minus reported ones, besides those that are moving to it.
     missing: i64,
-    /// A hash of the reported IDs, while some are missing: the next report can lack others.
+    /// A hash of the reported IDs, while the counts differ: the next report can lack others.
     reported: Option<u64>,
 }
 
@@ -111,6 +110,12 @@ impl Backlog {
 
     fn touch(&mut self, key: PartitionKey) {
         self.dirty.insert((Duration::ZERO, key));
+    }
+
+    fn retry(&mut self, key: PartitionKey, now: Duration) {
+        // Rounded, so that the retries of one partition coincide.
+        let at = IDLE_INTERVAL * (now.as_secs() / IDLE_INTERVAL.as_secs() + 1) as u32;
+        self.dirty.insert((at, key));
     }
 
     /// Starts a scan of all partitions.
@@ -203,11 +208,7 @@ impl Backlog {
         let reported = reported_by(layout, node);
         let mut keys = keys_on(layout.cluster.state, node.kind, node.addr);
         keys.retain(|(_, id)| reported.binary_search(id).is_err());
-        for key in keys.iter().filter(|key| !known.contains(*key)) {
-            self.touch(*key);
-            // A new replica counts as live at first, although no report has it.
-            self.dirty.insert((layout.cluster.now + 2 * NODE_REPLY_TIMEOUT, *key));
-        }
+        keys.iter().filter(|key| !known.contains(*key)).for_each(|key| self.touch(*key));
         keys.into_iter().collect()
     }
 
@@ -242,6 +243,9 @@ impl Backlog {
         let Some(part) = layout.part(key).filter(|_| !layout.is_occupied(key)) else {
             return;
         };
+        if part.replicas.iter().any(|it| it.is_assumed) {
+            self.retry(key, layout.cluster.now);
+        }
         let Some(cause) = layout.need(&part) else { return };
         let dead_on = layout.dead_on(&part).map(|it| it.id);
         let (since, obstacle) = old
@@ -263,9 +267,9 @@ impl Backlog {
         };
         self.remove(key);
         self.insert(key, Entry { obstacle, ..entry }, obstacle.is_none());
-        // Rounded, so that the retries of one partition coincide.
-        let at = IDLE_INTERVAL * (now.as_secs() / IDLE_INTERVAL.as_secs() + 1) as u32;
-        self.dirty.extend(obstacle.map(|_| (at, key)));
+        if obstacle.is_some() {
+            self.retry(key, now);
+        }
     }
 
     fn insert(&mut self, key: PartitionKey, entry: Entry, is_queued: bool) {
@@ -327,7 +331,7 @@ impl Gap {
         let expected =
             arriving.iter().filter(|(_, id)| reported.binary_search(id).is_err()).count();
         let missing = recorded as i64 - (reported.len() + expected) as i64;
-        Self { missing, reported: (missing > 0).then(|| Xxh3DefaultBuilder.hash_one(reported)) }
+        Self { missing, reported: (missing != 0).then(|| Xxh3DefaultBuilder.hash_one(reported)) }
     }
 }
 

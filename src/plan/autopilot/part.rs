@@ -27,6 +27,8 @@ pub(super) struct Replica {
     pub node: usize,
     pub disk: Option<usize>,
     pub is_live: bool,
+    /// It is new, and counts as live although no report has it.
+    pub is_assumed: bool,
     pub leads: bool,
     /// Why it has to be replaced.
     pub fault: Option<Cause>,
@@ -193,7 +195,8 @@ impl<'a> Layout<'a> {
                     .then_some(Cause::ReplicaLost)
             };
             let leads = is_live && report.is_some_and(|it| it.is_leader);
-            Some(Replica { node: at, disk: node.disk(path), is_live, leads, fault })
+            let is_assumed = is_live && report.is_some_and(|it| it.assumed);
+            Some(Replica { node: at, disk: node.disk(path), is_live, is_assumed, leads, fault })
         };
         partition.hosts().iter().map(replica).collect()
     }

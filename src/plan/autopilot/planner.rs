@@ -375,6 +375,7 @@ impl<'a> Planner<'a> {
             node,
             disk: Some(disk),
             is_live: true,
+            is_assumed: false,
             leads,
             fault: None,
         });

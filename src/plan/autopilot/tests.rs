@@ -292,11 +292,11 @@ fn a_lost_replica_is_noticed_whatever_its_node_reported_before() {
 
 #[test]
 fn replicas_that_stay_unreported_are_not_examined_again_and_again() {
-    let partitions = 2 * LOOKS_MAX as u64;
+    let partitions = LOOKS_MAX as u64 + 100;
     let mut lab = Lab::with(6, partitions, Duty::Balance);
     lab.elected = (1..=partitions).map(|id| (PartitionId(id), node(4))).collect();
     lab.emptied.extend([1, 2].map(node));
-    (0..12).for_each(|_| drop(lab.round()));
+    (0..8).for_each(|_| drop(lab.round()));
     assert!(!lab.pilot.backlog.is_behind());
 }
 
