@@ -196,12 +196,14 @@ pub fn known_for_secs(cluster: &Cluster<'_>, mv: &Move) -> u64 {
         past.partition == mv.partition && last.from == *to
     };
     let left = ended_within(cluster.state, renewal, wall_secs).filter(was_host).map(|it| it.ended);
+    // The old replica of an adopted move may have left before its first step.
+    let left_by = |mv: &Move| left_at(mv).unwrap_or(mv.asked);
     // A restart without priming must not wait again, but it can be the first attempt on that node.
-    let own = if mv.transfer.skips_priming { left_at(mv).unwrap_or(mv.asked) } else { mv.since };
+    let own = if mv.transfer.skips_priming { left_by(mv) } else { mv.since };
     let displaced = Displaced::chain(mv).filter(|it| it.mv.from == mv.to.addr);
     let left = left
         .chain((mv.from == mv.to.addr).then_some(own))
-        .chain(displaced.filter_map(|it| left_at(&it.mv)))
+        .chain(displaced.map(|it| left_by(&it.mv)))
         .max();
     let passed = left.map_or(u64::MAX, |at| at.abs_diff(wall_secs));
     renewal.unsigned_abs().saturating_sub(passed)
