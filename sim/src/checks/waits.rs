@@ -70,6 +70,8 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
         let named = mv.filter(|it| it.to_given && matches!(work, Work::Move(_)));
         let is_wanted = |addr: &str| named.is_none_or(|it| it.to.addr == addr);
         mv.is_some_and(|it| it.to_set.0 > 0)
+            // No node may join beside a surplus replica. Only a move without a named target removes that.
+            || (named.is_some() && has_surplus(ground, key))
             || !ground.spares(key, node).iter().any(|it| is_wanted(it.addr))
     };
     let is_leaderless = |kind, id| !ground.has_leader((kind, id));
