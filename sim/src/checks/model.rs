@@ -64,9 +64,9 @@ impl Possible {
         }
         if !self.0.is_empty() {
             Ok(Judged::AsExpected)
-        } else if reply["code"] != 0 && expectations.iter().any(|it| it.needs_nodes) {
-            Ok(Judged::Failed)
-        } else if command.verb == Verb::RemoveNode && awaits_replicas(reply) {
+        } else if (reply["code"] != 0 && expectations.iter().any(|it| it.needs_nodes))
+            || (command.verb == Verb::RemoveNode && awaits_replicas(reply))
+        {
             Ok(Judged::Failed)
         } else {
             let reply: String = reply.to_string().chars().take(600).collect();
