@@ -25,7 +25,7 @@ use crate::plan::life::Life;
 use crate::plan::moves::attempts::Paused;
 use crate::plan::moves::gate::{may_be_expelled, Forced};
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
-use crate::plan::moves::movable::Stamp;
+use crate::plan::moves::movable::{has_old_replica, Stamp};
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::room::Incoming;
@@ -319,8 +319,12 @@ impl Requests<'_> {
         };
         let Some(mv) = mv else { return };
         let has_source = match kind {
-            PartitionKind::Data => txn.data_partition(id).is_some_and(|dp| dp.has_host(&mv.from)),
-            PartitionKind::Meta => txn.meta_partition(id).is_some_and(|mp| mp.has_host(&mv.from)),
+            PartitionKind::Data => {
+                txn.data_partition(id).is_some_and(|dp| has_old_replica(&*dp, &mv))
+            }
+            PartitionKind::Meta => {
+                txn.meta_partition(id).is_some_and(|mp| has_old_replica(&*mp, &mv))
+            }
         };
         let is_queued = mv.phase == Phase::Waiting;
         let goes_on = !has_source || (is_queued && may_be_expelled(&self.cluster, &mv));

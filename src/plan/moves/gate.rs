@@ -6,7 +6,7 @@
 //! * An operator's force replaces that evidence, but never removes the last healthy replica.
 
 use super::allowed::{healthy_replica_is_left, is_healthy, is_outside_group};
-use super::movable::is_relieved;
+use super::movable::{has_old_replica, is_relieved};
 use super::precedence::{is_automatic, ADOPTED};
 use super::Ask;
 use crate::autopilot::{record_of, LastSizes};
@@ -148,7 +148,7 @@ pub(super) fn was_removed_by_go(cluster: &Cluster<'_>, dp: &DataPartition, mv: &
     };
     mv.actor == ADOPTED
         && !matches!(mv.phase, Phase::Electing | Phase::Leaving | Phase::Deleting)
-        && dp.has_host(&mv.from)
+        && has_old_replica(dp, mv)
         && is_outside_group(cluster, dp, &mv.from)
         && (has_healthy_heir() || has_sole_heir(cluster, dp, mv))
         && !mutant!("a Go master stores a removal at once")
@@ -158,7 +158,7 @@ pub(super) fn was_removed_by_go(cluster: &Cluster<'_>, dp: &DataPartition, mv: &
 #[doc(hidden)]
 pub fn may_be_expelled(cluster: &Cluster<'_>, mv: &Move) -> bool {
     let dp = cluster.state.data_partitions.get(&mv.partition);
-    dp.filter(|dp| mv.actor == ADOPTED && dp.has_host(&mv.from))
+    dp.filter(|dp| mv.actor == ADOPTED && has_old_replica(&***dp, mv))
         .is_some_and(|dp| leader(cluster, &**dp).is_none() || was_removed_by_go(cluster, dp, mv))
 }
 

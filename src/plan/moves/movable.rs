@@ -210,7 +210,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
 
     /// The old replica has not left yet, or none is to leave.
     pub(super) fn has_source(&self) -> bool {
-        self.mv.task == Task::Add || self.partition.is_some_and(|p| p.has_host(&self.mv.from))
+        self.mv.task == Task::Add || self.partition.is_some_and(|p| has_old_replica(p, self.mv))
     }
 
     /// Has the node delete the replica that has left.
@@ -344,6 +344,13 @@ pub fn apply_change<P: Movable>(
 
 fn left_step(mv: &Move) -> String {
     format!("{} has left", mv.from)
+}
+
+/// The old replica has not left. Its node can be the target too, and is then a host again with the new replica.
+#[doc(hidden)]
+pub fn has_old_replica(partition: &impl Partition, mv: &Move) -> bool {
+    let is_target = mv.to.addr == mv.from && !matches!(mv.phase, Phase::Waiting | Phase::Leaving);
+    partition.has_host(&mv.from) && !is_target
 }
 
 /// When the old replica left, unix seconds. `None` also if that is over [`STEPS_MAX`] steps ago.

@@ -392,6 +392,18 @@ fn a_cancelled_relay_keeps_the_new_replica_when_the_old_one_has_left() {
 }
 
 #[test]
+fn a_move_back_to_its_own_node_does_not_take_the_new_replica_for_the_old_one() {
+    for (actor, cancelled) in [("", true), (super::precedence::ADOPTED, false)] {
+        let own = node(3);
+        let mut stage = Stage::new(3).lack(&own).ask_for(Task::Replace, Phase::Joining, &own, &own);
+        stage.mv.iter_mut().for_each(|it| (it.actor, it.cancelled) = (actor.into(), cancelled));
+        stage.hear_after(6);
+        assert_step!(stage.well(), Next::Ask(Ask::AddMember { .. }));
+        assert_eq!(stage.next(), Next::Ask(Ask::Create { on: own }), "{actor}");
+    }
+}
+
+#[test]
 fn a_cancelled_move_of_a_go_master_goes_on_if_the_old_replica_was_expelled() {
     for is_expelled in [false, true] {
         let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(3), "");
