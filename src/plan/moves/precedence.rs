@@ -5,6 +5,8 @@
 
 use super::attempts::Paused;
 use super::fields;
+use super::gate::Forced;
+use super::movable::left_at;
 use super::origin::Origin;
 use crate::model::record::Extension;
 use crate::model::{
@@ -172,7 +174,12 @@ impl Displaced {
             since: wall_secs,
             ..self.mv
         };
-        let mv = Paused::set(&mv, is_paused && mv.task.is_decommission() && !mv.cancelled);
+        let mut mv = Paused::set(&mv, is_paused && mv.task.is_decommission() && !mv.cancelled);
+        // Another move has filled its old node meanwhile. The operator has not given up that replica.
+        if left_at(&mv).is_some() && dp.has_host(&mv.from) {
+            mv.raft_force = false;
+            mv.extra.set_part(&Forced(false));
+        }
         dp.restore_replica = RestoreReplica::FORBIDDEN;
         if mv.task != Task::Add {
             fields::queued(dp, &mv, self.term);
@@ -189,6 +196,7 @@ pub fn waits_behind(first: &Move) -> Reason {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::StepTaken;
     use crate::world::{data_addr, World};
 
     #[test]
@@ -208,6 +216,22 @@ mod tests {
         Displaced::mark_cancelled(&mut first, 4);
         let again = Displaced::behind(&first).unwrap().restore(&world.state, &mut dp, 0);
         assert_eq!((again.number, again.cancelled, Paused::is(&again)), (4, true, false));
+    }
+
+    #[test]
+    fn the_force_of_a_displaced_move_does_not_apply_to_a_later_replica_on_its_node() {
+        let mut world = World::one_zone(4);
+        let volume = world.volume(1);
+        for has_left in [false, true] {
+            let mut dp = DataPartition::clone(&world.data_partition(&volume, 7));
+            let from = dp.hosts[0].clone();
+            let left = StepTaken { step: format!("{from} has left"), at: 1, error: String::new() };
+            let steps = Vec::from_iter(has_left.then_some(left));
+            let mut mv = Move { number: 4, from, steps, raft_force: true, ..Move::default() };
+            mv.extra.set_part(&Forced(true));
+            let again = Displaced::take(&mut dp, &mv).restore(&world.state, &mut dp, 0);
+            assert_eq!([again.raft_force, again.extra.part::<Forced>().0], [!has_left; 2]);
+        }
     }
 
     #[test]
