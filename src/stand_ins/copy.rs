@@ -4,7 +4,7 @@
 use super::extent::{is_tiny, PAGE};
 use super::fleet::{Fleet, State};
 use super::harm::{Cause, Harm};
-use super::replica::LISTED_AFTER;
+use super::replica::{Replica, LISTED_AFTER};
 use crate::env::Env;
 use crate::wire::request::RepairExtentsRequest;
 use std::ops::Range;
@@ -20,6 +20,12 @@ struct Piece {
     data: Option<Vec<u8>>,
     /// The pages that a fault has hit on the source.
     harmed: Vec<u64>,
+}
+
+impl Replica {
+    fn refuses(&self, piece: &Piece) -> bool {
+        self.locked.contains(&piece.extent) || self.deleted.contains(&piece.extent)
+    }
 }
 
 impl State {
@@ -44,18 +50,18 @@ impl State {
     fn land(&mut self, to: &str, pid: u64, mut piece: Piece) -> Option<()> {
         let now = self.now;
         let (replica, _) = self.replica(to, pid)?;
-        let is_locked =
-            replica.locked.contains(&piece.extent) || replica.deleted.contains(&piece.extent);
-        if let Some(data) = piece.data.as_mut().filter(|_| !is_locked) {
+        if replica.refuses(&piece) {
+            return None;
+        }
+        if let Some(data) = &mut piece.data {
             if replica.defect.take_if(|it| *it == Harm::WrongCopy).is_some() {
                 data[0] ^= 1;
                 piece.harmed.push(piece.range.start / PAGE);
                 replica.was_damaged = true;
             }
             replica.will_write(piece.extent, piece.range.start, data.len(), now);
-            replica.copied += data.len() as u64;
         }
-        let extent = replica.extent(piece.extent).filter(|_| !is_locked)?;
+        let extent = replica.extent(piece.extent)?;
         match piece.data {
             Some(data) => extent.append(piece.extent, piece.range.start, &data, now),
             None => extent.append_hole(piece.range).then_some(())?,
@@ -98,7 +104,7 @@ impl Fleet {
         self.lock().node(addr).into_iter().for_each(|node| node.page_takes = page_takes);
     }
 
-    /// The bytes that copies have written to a replica, repeated ones too.
+    /// The bytes that a replica has fetched on a master's order, repeated ones too.
     #[doc(hidden)]
     pub fn bytes_copied(&self, addr: &str, pid: u64) -> u64 {
         self.lock().replica(addr, pid).map_or(0, |(replica, _)| replica.copied)
@@ -127,8 +133,10 @@ impl Fleet {
                 let mut state = self.lock();
                 state.now = env.wall().0;
                 state.advance(pid);
-                if state.replica(to, pid).is_none_or(|(replica, _)| replica.opened != opened) {
-                    return;
+                let replica = state.replica(to, pid).map(|(replica, _)| replica);
+                let Some(replica) = replica.filter(|it| it.opened == opened) else { return };
+                if let Some(data) = piece.data.as_ref().filter(|_| !replica.refuses(&piece)) {
+                    replica.copied += data.len() as u64;
                 }
                 if state.land(to, pid, piece).is_none() {
                     break;

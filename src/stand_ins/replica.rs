@@ -118,7 +118,7 @@ pub struct Replica {
     pub was_damaged: bool,
     /// It was a backup, so it may keep extents that were deleted meanwhile.
     pub is_restored: bool,
-    /// Bytes that copies have written to it.
+    /// Bytes that it has fetched on a master's order. The first host's own repair can overtake one.
     pub copied: u64,
 }
 
