@@ -9,6 +9,7 @@ pub const LOG_DIR: &str = "/cfs/wal";
 pub const STATE_DIR: &str = "/cfs/store";
 pub const RAFT_PORT: u16 = 5902;
 pub const HTTP_PORT: u16 = 17010;
+pub const TLS_PORT: u16 = 17443;
 
 macro_rules! crash_points {
     ($($(#[$doc:meta])* $name:ident,)*) => {
@@ -61,8 +62,8 @@ impl CrashPoint {
             Place::Port(port) | Place::Reads(port) => match (port, point) {
                 (RAFT_PORT, Point::SendBegin) => Some(BeforeRaftSend),
                 (RAFT_PORT, Point::SendEnd) => Some(AfterRaftSend),
-                (HTTP_PORT, Point::SendBegin) => Some(BeforeReply),
-                (HTTP_PORT, Point::SendEnd) => Some(AfterReply),
+                (HTTP_PORT | TLS_PORT, Point::SendBegin) => Some(BeforeReply),
+                (HTTP_PORT | TLS_PORT, Point::SendEnd) => Some(AfterReply),
                 (_, Point::SendBegin) => Some(BeforeTask),
                 (_, Point::SendEnd) => Some(AfterTask),
                 _ => None,

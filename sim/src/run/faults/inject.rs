@@ -19,7 +19,7 @@ use crate::run::watch::Watch;
 use crate::world::entropy::mix;
 use crate::world::entropy::Stream;
 use crate::world::network::link::{Latency, Link};
-use crate::world::probe::{Place, Verdict};
+use crate::world::probe::Verdict;
 use crate::world::trace::What;
 use crate::world::{Crash, HostId};
 use cfs_master::internal::marks::Branch;
@@ -102,11 +102,8 @@ impl Injector {
             let Some(master) = cluster.masters().iter().position(|master| *master == host) else {
                 return Verdict::Go;
             };
+            watch.steps(&cluster, host, point, place);
             let Some(point) = CrashPoint::of(point, place) else { return Verdict::Go };
-            // Followers compare replicas too. A read is no task.
-            if point == CrashPoint::BeforeTask && !matches!(place, Place::Reads(_)) {
-                watch.task_goes_out(&cluster, master);
-            }
             let led = || {
                 cluster
                     .master(master)

@@ -16,6 +16,7 @@ use crate::run::request::{AUTH_KEY, OWNER};
 use crate::run::writer::Writer;
 use crate::tally;
 use crate::world::entropy::Stream;
+use crate::world::probe::Verdict;
 use crate::world::trace::What;
 use crate::world::HostId;
 use crate::world::{Crash, World};
@@ -64,6 +65,11 @@ impl Desk {
         let cluster = Cluster::new(world.clone(), options);
         let (watch, guarded) = (observer.watch().clone(), cluster.clone());
         cluster.fleet().before_deletions(Box::new(move |it| watch.deletes(&guarded, it)));
+        let (watch, watched) = (observer.watch().clone(), cluster.clone());
+        world.set_hook(Some(Box::new(move |host, point, place| {
+            watch.steps(&watched, host, point, place);
+            Verdict::Go
+        })));
         cluster.fleet().vary();
         observer.begin(&cluster);
         let watch = observer.watch().clone();

@@ -7,13 +7,11 @@ use crate::checks::model::Role;
 use crate::http;
 use crate::run::certificates::Authority;
 use crate::run::cluster::master_ip;
+use crate::run::crash_point::{HTTP_PORT, TLS_PORT};
 use ::http::Method;
 use cfs_master::env::{tls, Env};
 use serde_json::json;
 use std::time::Duration;
-
-const API_PORT: u16 = 17010;
-const TLS_PORT: u16 = 17443;
 
 impl Desk {
     pub(super) async fn encrypt(&mut self) -> Judged {
@@ -45,10 +43,10 @@ impl Desk {
         self.change("/protection/set?mode=off").await?;
         for only in [true, false] {
             self.reconfigure(&keys("on", only)).await?;
-            for port in [API_PORT, TLS_PORT] {
+            for port in [HTTP_PORT, TLS_PORT] {
                 self.serves(port, ("TLS", &bert), true).await?;
                 self.serves(port, ("a foreign certificate", &forged), false).await?;
-                self.serves(port, ("plaintext", &plain), port == API_PORT && !only).await?;
+                self.serves(port, ("plaintext", &plain), port == HTTP_PORT && !only).await?;
             }
         }
         self.reconfigure(&keys("off", false)).await?;
