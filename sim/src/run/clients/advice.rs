@@ -8,6 +8,7 @@ use crate::checks::incidents::items;
 use crate::checks::Violation;
 use crate::nodes::Fleet;
 use crate::run::Cluster;
+use cfs_master::limits::NODE_LOADS_WITHIN;
 use cfs_master::model::PartitionKind;
 use cfs_master::state::State;
 use serde_json::Value;
@@ -40,7 +41,7 @@ fn broken(text: String) -> Violation {
 pub async fn follow(site: &mut impl Site, failed: &[(String, String)]) -> Result<(), Violation> {
     let mut done = BTreeSet::new();
     for _ in 0..=COMMANDS_MAX {
-        let health = site.request(HEALTH).await["data"].take();
+        let health = health_after_start(site).await?;
         let incidents = Vec::from_iter(items(&health["Incidents"]));
         let mut commands = BTreeSet::new();
         for it in &incidents {
@@ -65,6 +66,21 @@ pub async fn follow(site: &mut impl Site, failed: &[(String, String)]) -> Result
         site.wait(TAKES_EFFECT_WITHIN).await?;
     }
     Err(broken(format!("the advice does not end: {done:?}")))
+}
+
+/// While the cluster is starting, the only advice is to wait for the nodes.
+async fn health_after_start(site: &mut impl Site) -> Result<Value, Violation> {
+    let until = site.truth().2 + NODE_LOADS_WITHIN;
+    loop {
+        let health = site.request(HEALTH).await["data"].take();
+        if !items(&health["Incidents"]).any(|it| it["Code"] == "CLUSTER_STARTING") {
+            return Ok(health);
+        }
+        if site.truth().2 > until {
+            return Err(broken(format!("the cluster is still said to be starting: {health}")));
+        }
+        site.wait(TAKES_EFFECT_WITHIN).await?;
+    }
 }
 
 /// The request of a command line, and whether it changes something. `None`: it only explains.
