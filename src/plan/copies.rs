@@ -250,6 +250,18 @@ mod tests {
     }
 
     #[test]
+    fn a_displaced_move_that_was_adopted_counts_from_its_adoption() {
+        let (world, mut mv) = (World::new(), Move::default());
+        mv.to.addr = "old".into();
+        for (secs_ago, is_known) in [(5, true), (600, false)] {
+            let asked = world.wall() - secs_ago;
+            let adopted = Move { number: 1, from: "old".into(), asked, ..Move::default() };
+            mv.extra.set_part(&Displaced { mv: adopted, ..Displaced::default() });
+            assert_eq!(known_for_secs(&world.view(), &mv) > 0, is_known, "{secs_ago} s");
+        }
+    }
+
+    #[test]
     fn a_source_that_a_later_move_has_targeted_no_longer_refuses_old_senders() {
         let (mut world, kind, partition) = (World::new(), PartitionKind::Data, PartitionId(7));
         let mut last = Move { task: Task::Relay, from: "source".into(), ..Move::default() };

@@ -291,6 +291,19 @@ fn a_lost_replica_is_noticed_whatever_its_node_reported_before() {
 }
 
 #[test]
+fn a_new_replica_that_its_node_never_reports_is_healed() {
+    let mut lab = Lab::new(6, Duty::Heal);
+    assert_eq!(lab.run(5), []);
+    let (id, hosts) = (PartitionId(41), [2, 3, 1].map(node));
+    lab.place(id.0, &hosts);
+    let replicas = Vec::from_iter(hosts.iter().map(|it| (it.as_str(), "/disk1")));
+    lab.world.reports.assume_data_partition_created(id, &replicas, lab.world.now);
+    lab.unreported = vec![id.0];
+    let healed = Vec::from_iter(lab.run(15).into_iter().map(|it| it.key.1));
+    assert_eq!(healed, [id]);
+}
+
+#[test]
 fn replicas_that_stay_unreported_are_not_examined_again_and_again() {
     let partitions = LOOKS_MAX as u64 + 100;
     let mut lab = Lab::with(6, partitions, Duty::Balance);

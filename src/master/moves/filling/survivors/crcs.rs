@@ -30,7 +30,8 @@ impl Survey<'_> {
         let holders = self.listings.iter().filter(|it| it.bytes(id) > 0);
         let with_crc = holders.clone().filter(|it| it.crc(id) != 0).count();
         let leaving = self.leaving().map(|at| &self.listings[at]).filter(|it| it.bytes(id) > 0);
-        leaving.is_none_or(|it| it.crc(id) != 0) && with_crc >= holders.count().clamp(1, 2)
+        let enough = if mutant!("one old CRC proves a copy") { 1 } else { 2 };
+        leaving.is_none_or(|it| it.crc(id) != 0) && with_crc >= holders.count().clamp(1, enough)
     }
 
     /// Strikes the extents that CRCs prove, until the rest is worth reading.
