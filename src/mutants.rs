@@ -250,6 +250,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a copy is compared with its source alone", caught_by: "T6 or T11" },
     Mutant { name: "any CRC proves a copy", caught_by: "T6 or T11" },
     Mutant { name: "one old CRC proves a copy", caught_by: "T6 or T11" },
+    Mutant { name: "a comparison precedes the record of restarts", caught_by: "T6 or T11" },
     Mutant { name: "a removal compares nothing", caught_by: "T11" },
     Mutant { name: "a proof survives an overwrite", caught_by: "T11" },
     Mutant { name: "a copy vouches for its source", caught_by: "T11" },

@@ -70,7 +70,12 @@ impl<'a> Survey<'a> {
     /// Resumes the last one, unless its hosts have changed or restarted. After an error it leaves out failing disks.
     pub async fn begin(target: Target<'a>) -> Result<Self, ApiError> {
         let Target { master, mv, from } = target;
-        let (moment, reports) = (master.moment(), master.reports());
+        let reports = master.reports();
+        // The restarts that these reports show decide which extents are doubtful.
+        if master.state().verifies() && !mutant!("a comparison precedes the record of restarts") {
+            hooks::record_restarts(master).await?;
+        }
+        let moment = master.moment();
         let (cluster, dp) =
             (moment.view(&reports), moment.state.data_partitions.get(&mv.partition));
         let has_failed = master.live().moves.progress(mv).memory.failed_at.is_some();
