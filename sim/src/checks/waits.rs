@@ -146,9 +146,13 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
             self::Obstacle::NoQuorum => given(
                 lacks_another() || ground.hosts(key, &[node]).len() < 2 || !ground.has_leader(key),
             ),
-            self::Obstacle::NoHealthyCopy => {
-                given(is_damaged || lacks_another() || ground.hosts(key, &[node]).len() < 2)
-            }
+            self::Obstacle::NoHealthyCopy => given(
+                is_damaged
+                    || lacks_another()
+                    || ground.hosts(key, &[node]).len() < 2
+                    // The third host of a pair is only a copy, and the dead one's last size may be unknown.
+                    || (is_down(node) && is_pair(ground, key) && has_surplus(ground, key)),
+            ),
             self::Obstacle::NotWhole => given(
                 lacks_another() || ground.hosts(key, &[node]).len() > 1 && has_surplus(ground, key),
             ),
@@ -215,6 +219,11 @@ fn dated_ahead(ground: &Ground<'_>, key: PartitionKey) -> u64 {
     let past = ground.state.past_moves.values().filter(|it| (it.kind, it.partition) == key);
     let dates = past.map(|it| it.ended).chain(ground.state.moves.get(&key).map(|it| it.since));
     dates.max().and_then(|at| (at - ground.wall).try_into().ok()).unwrap_or(0)
+}
+
+fn is_pair(ground: &Ground<'_>, (kind, id): PartitionKey) -> bool {
+    let dp = ground.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
+    dp.is_some_and(|it| it.replica_num == 2)
 }
 
 fn has_surplus(ground: &Ground<'_>, key @ (kind, id): PartitionKey) -> bool {
