@@ -35,6 +35,7 @@ def quiet(volume: Volume) -> None:
         if name := next(names, None):
             volume.masters.get("/admin/createVol", name=name, owner=OWNER, capacity=10, dpCount=1)
 
+    time.sleep(60)  # Nodes list an extent only a minute after its last append.
     with volume.workload.running():
         report = _inspect(volume, create)
     problems = [it for it in report["Health"]["Problems"] if it["Code"] != "AUTOPILOT_ADVICE"]
