@@ -5,7 +5,7 @@
 
 use crate::copies::is_inherited;
 use crate::limits;
-use crate::model::{DataPartition, Ending, PartitionKind, Task};
+use crate::model::{DataPartition, Ending, PartitionKind, Phase, Task};
 use crate::mutants::mutant;
 use crate::overdue::{has_copied, Overdue, Restart};
 use crate::state::State;
@@ -164,6 +164,8 @@ pub(crate) fn was_single(state: &State, dp: &DataPartition, addr: &str) -> bool 
         match it.last.task {
             Task::Add => *hosts = hosts.saturating_sub(1),
             Task::Remove => *hosts += 1,
+            // Beside a surplus replica, the old one leaves without a replacement.
+            _ if it.last.to.addr.is_empty() && it.last.phase == Phase::Leaving => *hosts += 1,
             Task::Relay | Task::Replace => {}
         }
         Some(*hosts)
@@ -190,16 +192,18 @@ mod tests {
 
     #[test]
     fn a_replica_was_single_only_if_the_number_of_hosts_has_been_one() {
-        use Task::{Add, Remove};
+        use Task::{Add, Remove, Replace};
         for (tasks, was) in [
             (&[Add, Add][..], true),
             (&[Remove, Remove, Add, Add], true),
             (&[Add, Add, Remove, Add], true),
             (&[Remove, Add, Remove, Add], false),
+            (&[Add, Replace, Add, Replace], false),
         ] {
             let (mut world, _, dp) = World::with_data_partition(3);
             for (number, task) in (1..).zip(tasks.iter().copied()) {
-                let (partition, last) = (dp.partition_id, Move { task, ..Move::default() });
+                let last = Move { task, phase: Phase::Leaving, ..Move::default() };
+                let partition = dp.partition_id;
                 world.put(PastMove { number, partition, last, ..PastMove::default() });
             }
             assert_eq!(was_single(&world.state, &dp, &dp.hosts[0]), was, "{tasks:?}");
