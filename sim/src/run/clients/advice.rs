@@ -165,12 +165,14 @@ async fn heals_in_time(
     let excused = if promises.is_empty() { in_maintenance(site) } else { BTreeSet::new() };
     let (secs, began) = (promises.into_iter().max().unwrap_or_default(), site.truth().2);
     crate::tally::count(if secs > 0 { "advice/heals by itself" } else { "advice/nothing to heal" });
-    // A missing host is no node's incident. If `heal` only advises, health says that it needs the operator.
-    let adds_no_host = incidents.iter().any(|it| {
-        it["Code"] == "AUTOPILOT_ADVICE"
-            && it["Cause"].as_str().is_some_and(|it| it.contains("heal"))
-    });
-    while let Some(lacking) = lacks_replicas(site, failed, &excused, adds_no_host) {
+    let says = |code: &str, key: &str, words: &str| {
+        incidents.iter().any(|it| it["Code"] == code && it[key].to_string().contains(words))
+    };
+    // A missing host is no node's incident. Health names the duty to enable, or the move that is adding one.
+    let needs_duty = says("AUTOPILOT_ADVICE", "Cause", "heal");
+    let names_moves = says("PARTITION_SHORT", "Action", "being moved");
+    let may_lack_host = |is_moving: bool| needs_duty || (names_moves && is_moving);
+    while let Some(lacking) = lacks_replicas(site, failed, &excused, may_lack_host) {
         if site.truth().2 > began + Duration::from_secs(secs) {
             let told = serde_json::to_string(incidents).unwrap_or_default();
             return Err(broken(format!(
@@ -198,7 +200,7 @@ fn lacks_replicas(
     site: &impl Site,
     failed: &[(String, String)],
     excused: &BTreeSet<String>,
-    adds_no_host: bool,
+    may_lack_host: impl Fn(bool) -> bool,
 ) -> Option<String> {
     let (state, fleet, _) = site.truth();
     let data = state.data_partitions.values().filter(|it| !it.is_discard);
@@ -218,7 +220,8 @@ fn lacks_replicas(
         };
         let hosts = crate::checks::copies::counted(state, key);
         let working = hosts.iter().filter(|host| works(host) || excused.contains(*host)).count();
-        let wanted = if adds_no_host { hosts.len().min(wanted.into()) } else { wanted.into() };
+        let may_lack_host = may_lack_host(state.moves.contains_key(&key));
+        let wanted = if may_lack_host { hosts.len().min(wanted.into()) } else { wanted.into() };
         (working < wanted).then(|| format!("{kind:?} partition {id} has {working} replicas"))
     })
 }
