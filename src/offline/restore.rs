@@ -7,6 +7,7 @@
 
 use crate::env::storage::each_piece;
 use crate::env::View;
+use crate::limits::META_IDS_STAGGERED;
 use crate::model::key;
 use crate::model::{
     Autopilot, Counter, DataNode, DataPartition, DecommissionDisk, DecommissionStatus, Key, Record,
@@ -70,6 +71,15 @@ pub fn stagger_node_ids(pairs: &mut Pairs, now: i64) {
     let ahead = now.unsigned_abs() * IDS_A_SECOND % (IDS_LEFT_OUT / 10 * 9);
     let begins = last(pairs, Counter::Common) + ahead;
     pairs.insert(Counter::Common.key().into(), begins.to_string().into());
+}
+
+/// The same for meta partitions too. A meta node that restarts does not load those of an unknown volume, so no
+/// report shows their ids. Before v3.5.2 a new partition with such an id would inherit the old raft log.
+#[doc(hidden)]
+pub fn stagger_ids(pairs: &mut Pairs, now: i64) {
+    stagger_node_ids(pairs, now);
+    let begins = last(pairs, Counter::MetaPartition) + now.unsigned_abs() % META_IDS_STAGGERED;
+    pairs.insert(Counter::MetaPartition.key().into(), begins.to_string().into());
 }
 
 /// The store with which Go masters of v3.5.3 begin: they number their changes anew, and know none of

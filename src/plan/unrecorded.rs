@@ -8,7 +8,7 @@ use super::cluster::Cluster;
 use super::partition::{leader, members, Partition};
 use super::strays::{live_strays, strays, strays_on, Stray};
 use crate::ids::{NodeId, PartitionId};
-use crate::limits::{ids_since_backup_max, IDS_LEFT_OUT, NODE_LOADS_WITHIN};
+use crate::limits::{ids_since_backup_max, IDS_LEFT_OUT, META_IDS_STAGGERED, NODE_LOADS_WITHIN};
 use crate::model::{Counter, PartitionKey, PartitionKind};
 use crate::state::State;
 use crate::wire::peer::Peer;
@@ -40,7 +40,9 @@ pub fn ids_in_doubt(state: &State, kind: PartitionKind) -> impl Iterator<Item = 
     /// A counter that was set by hand must not make a reply of gigabytes.
     const BLOCKS_MAX: u64 = 16;
     let last = state.counter(counter_of(kind));
-    let used = (last % IDS_LEFT_OUT + ids_since_backup_max()).min(IDS_LEFT_OUT);
+    // An earlier restore of the same backup may have skipped more than this one.
+    let skipped = if kind == PartitionKind::Meta { META_IDS_STAGGERED } else { 0 };
+    let used = (last % IDS_LEFT_OUT + skipped + ids_since_backup_max()).min(IDS_LEFT_OUT);
     let newest = last / IDS_LEFT_OUT + 1;
     let blocks =
         (newest.saturating_sub(BLOCKS_MAX)..=newest).map(|it| it.saturating_mul(IDS_LEFT_OUT));

@@ -1,11 +1,10 @@
 //! A node creates and deletes its replicas, and tries to lead their raft groups.
 
 use super::backups::Former;
-use super::fleet::{Breach, Kind, Node, Part, State};
+use super::fleet::{Breach, Kind, Part, State};
 use super::replica::{Entry, SECOND};
 use super::report::DISKS;
 use crate::wire::peer::Peer;
-use crate::wire::release::Release;
 
 const SPACE_MEASURED_EVERY: i64 = 5 * SECOND;
 
@@ -62,12 +61,7 @@ impl State {
 
     /// Creates a meta replica. `is_repeated`: the network has repeated the request, not a master.
     pub(super) fn create_meta(&mut self, addr: &str, pid: u64, part: Part, is_repeated: bool) {
-        let is_in_the_way = |node: &mut Node| {
-            // The replica of an unknown volume is not loaded. Since v3.5.2 its raft log is renamed with its directory.
-            let is_skipped = !node.is_loading && node.unloaded.contains(&pid);
-            node.view.parts.contains_key(&pid) && !(is_skipped && node.release >= Release::V3_5_2)
-        };
-        if !is_repeated && self.node(addr).is_some_and(is_in_the_way) {
+        if !is_repeated && self.node(addr).is_some_and(|node| node.view.parts.contains_key(&pid)) {
             // A v3.5.3 meta node loses the running partition's directory then.
             let what = format!("meta partition {pid} created where it is already");
             self.breaches.push(Breach { node: addr.to_owned(), what });

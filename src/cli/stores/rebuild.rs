@@ -106,7 +106,7 @@ impl Rebuild {
             ));
         }
         let mut records = restore::restored(&rebuilt.pairs, now).map_err(|why| why.to_string())?;
-        restore::stagger_node_ids(&mut records, now);
+        restore::stagger_ids(&mut records, now);
         fill(config, &records, "the storage nodes", Index(1), Default::default()).await?;
         println!("{NEXT}");
         Ok(())

@@ -29,7 +29,7 @@ impl Restore {
         let source = Source::open(&self.from)?;
         let records = restore::restored(&*source.records, source.made);
         let (mut records, from) = (records.map_err(|why| why.to_string())?, full(&self.from));
-        restore::stagger_node_ids(&mut records, OffsetDateTime::now_utc().unix_timestamp());
+        restore::stagger_ids(&mut records, OffsetDateTime::now_utc().unix_timestamp());
         let findings = found(&records, &config.cluster_name, &from)?;
         self.to.fill(config, &records, &from, &findings, Default::default()).await?;
         println!("{NEXT}");

@@ -164,7 +164,7 @@ impl Scene {
             }
         };
         let mut records = restore::restored(&pairs, env.wall().secs()).expect("records");
-        restore::stagger_node_ids(&mut records, env.wall().secs());
+        restore::stagger_ids(&mut records, env.wall().secs());
         super::importing::fill(env, &records, Vec::new()).await;
         world.kill(host, Crash::Process);
         self.observer.lock().expect("lock").begin_again(&self.cluster);
