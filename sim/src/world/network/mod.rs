@@ -329,10 +329,13 @@ impl Net {
             let conn = state.conns.get_mut(&id).expect("seen above");
             let Some((mut bytes, fin)) = conn.pipes[side].next_segment(buffer) else { break };
             let sent = conn.pipes[side].sent;
+            // Without its handshake, a TLS stream is noise that differs in every process.
+            let is_ciphertext = conn.is_tls == Some(true) && sent > bytes.len() as u64;
             if let Some(capture) = state
                 .capture
                 .as_mut()
                 .filter(|c| side == 0 && (c.from, c.to, c.port) == (from, to, port))
+                .filter(|c| !is_ciphertext || c.streams.contains_key(&id))
             {
                 let stream = capture.streams.entry(id).or_default();
                 if stream.len() + bytes.len() <= CAPTURE_BYTES_MAX {
