@@ -221,17 +221,20 @@ fn dated_ahead(ground: &Ground<'_>, key: PartitionKey) -> u64 {
     dates.max().and_then(|at| (at - ground.wall).try_into().ok()).unwrap_or(0)
 }
 
-fn is_pair(ground: &Ground<'_>, (kind, id): PartitionKey) -> bool {
-    let dp = ground.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
-    dp.is_some_and(|it| it.replica_num == 2)
-}
-
-fn has_surplus(ground: &Ground<'_>, key @ (kind, id): PartitionKey) -> bool {
-    let wanted = match kind {
+/// How many replicas the partition should have. `None`: it does not exist.
+fn wanted(ground: &Ground<'_>, (kind, id): PartitionKey) -> Option<u8> {
+    match kind {
         PartitionKind::Data => ground.state.data_partitions.get(&id).map(|it| it.replica_num),
         PartitionKind::Meta => ground.state.meta_partitions.get(&id).map(|it| it.replica_num),
-    };
-    ground.hosts(key, &[]).len() > wanted.unwrap_or_default().into()
+    }
+}
+
+fn is_pair(ground: &Ground<'_>, key: PartitionKey) -> bool {
+    key.0 == PartitionKind::Data && wanted(ground, key) == Some(2)
+}
+
+fn has_surplus(ground: &Ground<'_>, key: PartitionKey) -> bool {
+    ground.hosts(key, &[]).len() > wanted(ground, key).unwrap_or_default().into()
 }
 
 /// No master can finish this work before nodes return.

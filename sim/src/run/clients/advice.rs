@@ -9,7 +9,7 @@ use crate::checks::Violation;
 use crate::nodes::Fleet;
 use crate::run::Cluster;
 use cfs_master::limits::NODE_LOADS_WITHIN;
-use cfs_master::model::PartitionKind;
+use cfs_master::model::{PartitionKey, PartitionKind};
 use cfs_master::state::State;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -171,12 +171,15 @@ async fn heals_in_time(
     // A missing host is no node's incident. Health names the duty to enable, or the move that is adding one.
     let needs_duty = says("AUTOPILOT_ADVICE", "Cause", "heal");
     let names_moves = says("PARTITION_SHORT", "Action", "being moved");
-    let may_lack_host = |is_moving: bool| needs_duty || (names_moves && is_moving);
-    while let Some(lacking) = lacks_replicas(site, failed, &excused, may_lack_host) {
+    let state = site.truth().0;
+    let is_named =
+        |key: &PartitionKey| needs_duty || (names_moves && state.moves.contains_key(key));
+    let may_lack_host = BTreeSet::from_iter(partitions(state).map(|it| it.0).filter(is_named));
+    while let Some(((kind, id), working)) = lacks_replicas(site, failed, &excused, &may_lack_host) {
         if site.truth().2 > began + Duration::from_secs(secs) {
             let told = serde_json::to_string(incidents).unwrap_or_default();
             return Err(broken(format!(
-                "{lacking} after {secs} s, although no command was needed: {told}"
+                "{kind:?} partition {id} has {working} replicas after {secs} s, although no command was needed: {told}"
             )));
         }
         site.wait(1).await?;
@@ -195,24 +198,28 @@ fn in_maintenance(site: &impl Site) -> BTreeSet<String> {
     nodes.map(|(addr, _)| addr.clone()).collect()
 }
 
-/// A partition with fewer working replicas on the nodes than it should have. Those on `excused` nodes count.
-fn lacks_replicas(
-    site: &impl Site,
-    failed: &[(String, String)],
-    excused: &BTreeSet<String>,
-    may_lack_host: impl Fn(bool) -> bool,
-) -> Option<String> {
-    let (state, fleet, _) = site.truth();
+/// The partitions that clients use, and how many replicas each should have.
+fn partitions(state: &State) -> impl Iterator<Item = (PartitionKey, u8)> + '_ {
     let data = state.data_partitions.values().filter(|it| !it.is_discard);
     let data = data.map(|it| ((PartitionKind::Data, it.partition_id), it.vol_id, it.replica_num));
     let meta = state
         .meta_partitions
         .values()
         .map(|it| ((PartitionKind::Meta, it.partition_id), it.vol_id, it.replica_num));
-    let mut all = data
-        .chain(meta)
-        .filter(|(_, volume, _)| state.volumes.get(volume).is_some_and(|it| !it.is_deleted()));
-    all.find_map(|(key @ (kind, id), _, wanted)| {
+    data.chain(meta)
+        .filter(|(_, volume, _)| state.volumes.get(volume).is_some_and(|it| !it.is_deleted()))
+        .map(|(key, _, wanted)| (key, wanted))
+}
+
+/// A partition with too few working replicas on the nodes, and their number. Those on `excused` nodes count.
+fn lacks_replicas(
+    site: &impl Site,
+    failed: &[(String, String)],
+    excused: &BTreeSet<String>,
+    may_lack_host: &BTreeSet<PartitionKey>,
+) -> Option<(PartitionKey, usize)> {
+    let (state, fleet, _) = site.truth();
+    partitions(state).find_map(|(key @ (_, id), wanted)| {
         let works = |host: &&String| {
             let is_on = |disk: &String| fleet.held(host).get(&id.0) == Some(disk);
             fleet.serves(host, id.0)
@@ -220,9 +227,8 @@ fn lacks_replicas(
         };
         let hosts = crate::checks::copies::counted(state, key);
         let working = hosts.iter().filter(|host| works(host) || excused.contains(*host)).count();
-        let may_lack_host = may_lack_host(state.moves.contains_key(&key));
-        let wanted = if may_lack_host { hosts.len().min(wanted.into()) } else { wanted.into() };
-        (working < wanted).then(|| format!("{kind:?} partition {id} has {working} replicas"))
+        let most = if may_lack_host.contains(&key) { hosts.len() } else { usize::MAX };
+        (working < most.min(wanted.into())).then_some((key, working))
     })
 }
 

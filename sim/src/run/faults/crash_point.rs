@@ -2,6 +2,7 @@
 //! apply and snapshot step.
 
 use crate::world::probe::{Place, Point};
+use crate::world::HostId;
 use serde::{Deserialize, Serialize};
 
 /// Directories and ports of a master as the simulation configures it.
@@ -118,6 +119,24 @@ fn of_state(point: Point) -> Option<CrashPoint> {
         Point::InstallBegin => Some(BeforeInstall),
         Point::InstallEnd => Some(AfterInstall),
         Point::SendBegin | Point::SendEnd => None,
+    }
+}
+
+/// A master is at a crash point.
+#[derive(Clone, Copy)]
+pub struct Step {
+    pub master: usize,
+    pub point: CrashPoint,
+    pub sends_task: bool,
+}
+
+impl Step {
+    pub fn of(masters: &[HostId], host: HostId, point: Point, place: Place<'_>) -> Option<Self> {
+        let master = masters.iter().position(|it| *it == host)?;
+        let point = CrashPoint::of(point, place)?;
+        // Followers compare replicas too. A read is no task.
+        let sends_task = point == CrashPoint::BeforeTask && !matches!(place, Place::Reads(_));
+        Some(Self { master, point, sends_task })
     }
 }
 

@@ -4,7 +4,7 @@ use crate::checks::Violation;
 use crate::nodes::Harm;
 use crate::run::calm::Calm;
 use crate::run::cluster::{master_ip, Cluster};
-use crate::run::crash_point::{CrashPoint, HTTP_PORT, RAFT_PORT};
+use crate::run::crash_point::{CrashPoint, Step, HTTP_PORT, RAFT_PORT};
 use crate::run::disks;
 use crate::run::fault::{self, Fault, Planned, Reach, Target};
 use crate::run::hostile::Villain;
@@ -99,18 +99,17 @@ impl Injector {
         let (steps, watch, cluster) =
             (self.steps.clone(), self.watch.clone(), self.cluster.clone());
         self.cluster.world().set_hook(Some(Box::new(move |host, point, place| {
-            let Some(master) = cluster.masters().iter().position(|master| *master == host) else {
+            let Some(step) = Step::of(cluster.masters(), host, point, place) else {
                 return Verdict::Go;
             };
-            watch.steps(&cluster, host, point, place);
-            let Some(point) = CrashPoint::of(point, place) else { return Verdict::Go };
+            watch.steps(&cluster, step);
             let led = || {
                 cluster
-                    .master(master)
+                    .master(step.master)
                     .filter(|master| master.raft().role().leads())
                     .map(|master| master.state())
             };
-            steps.lock().expect("lock").judge(host, point, led)
+            steps.lock().expect("lock").judge(host, step.point, led)
         })));
     }
 

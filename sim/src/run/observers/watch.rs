@@ -11,9 +11,9 @@ use crate::checks::Violation;
 use crate::nodes::{Deletion, Kind};
 use crate::run::caller::Success;
 use crate::run::cluster::Cluster;
-use crate::run::crash_point::{CrashPoint, STATE_DIR};
+use crate::run::crash_point::{Step, STATE_DIR};
 use crate::world::memory::Seen as Held;
-use crate::world::probe::{Place, Point, Seen};
+use crate::world::probe::Seen;
 use crate::world::HostId;
 use cfs_master::ids::PartitionId;
 use cfs_master::state::State;
@@ -81,17 +81,11 @@ impl Watch {
         }));
     }
 
-    /// A host takes a step. Only a master's task for a storage node is judged.
-    pub fn steps(&self, cluster: &Cluster, host: HostId, point: Point, place: Place<'_>) {
-        // Followers compare replicas too. A read is no task.
-        let is_task = CrashPoint::of(point, place) == Some(CrashPoint::BeforeTask)
-            && !matches!(place, Place::Reads(_));
-        if let Some(master) = cluster.masters().iter().position(|it| is_task && *it == host) {
-            self.task_goes_out(cluster, master);
+    /// A master takes a step. Only a task for a storage node is judged.
+    pub fn steps(&self, cluster: &Cluster, Step { master, sends_task, .. }: Step) {
+        if !sends_task {
+            return;
         }
-    }
-
-    fn task_goes_out(&self, cluster: &Cluster, master: usize) {
         let sender = cluster.master(master);
         let leads = sender.as_ref().is_some_and(|master| master.raft().role().leads());
         let mut inner = self.0.lock().expect("lock");

@@ -9,6 +9,7 @@ use crate::http;
 use crate::nodes::{Fleet, Kind};
 use crate::run::ambush::Ambush;
 use crate::run::cluster::{client_ip, master_addr, Cluster};
+use crate::run::crash_point::Step;
 use crate::run::holdings::Agreement;
 use crate::run::observe::Observer;
 use crate::run::options::Options;
@@ -67,7 +68,9 @@ impl Desk {
         cluster.fleet().before_deletions(Box::new(move |it| watch.deletes(&guarded, it)));
         let (watch, watched) = (observer.watch().clone(), cluster.clone());
         world.set_hook(Some(Box::new(move |host, point, place| {
-            watch.steps(&watched, host, point, place);
+            if let Some(step) = Step::of(watched.masters(), host, point, place) {
+                watch.steps(&watched, step);
+            }
             Verdict::Go
         })));
         cluster.fleet().vary();
