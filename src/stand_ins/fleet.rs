@@ -220,6 +220,8 @@ pub(super) struct Node {
     pub loads_for: Option<Duration>,
     /// Replicas on its disks that its process has not opened.
     pub unloaded: BTreeSet<u64>,
+    /// See [`Fleet::lose_disk`].
+    lost_disk: Option<String>,
     /// See [`Fleet::copy_slowly`].
     pub page_takes: Option<Duration>,
     pub release: Release,
@@ -535,8 +537,7 @@ impl Fleet {
     /// The replicas that each node has open now, and when its process started.
     pub fn working(&self) -> BTreeMap<String, (i64, BTreeSet<u64>)> {
         let open = |node: &Node| {
-            let all =
-                node.view.parts.keys().filter(|pid| node.view.up && !node.unloaded.contains(pid));
+            let all = node.view.parts.keys().filter(|pid| node.view.up && node.has_open(**pid));
             (node.view.addr.clone(), (node.started, all.copied().collect()))
         };
         self.lock().nodes.iter().map(open).collect()
@@ -632,6 +633,7 @@ impl Fleet {
             node.is_cut_off = false;
             node.over.clear();
             node.over_part.clear();
+            node.lost_disk = None;
             node.answers.clear();
         }
     }
@@ -659,6 +661,16 @@ impl Fleet {
         }
     }
 
+    /// The disk is unmounted until [`Fleet::truth`]. Since v3.5.2 a node then stops its replicas there,
+    /// and reports only the disk.
+    #[doc(hidden)]
+    pub fn lose_disk(&self, addr: &str, disk: &str) {
+        self.report(addr, Map::from_iter([("LostDisks".into(), json!([disk]))]), Map::new(), 0);
+        if let Some(node) = self.lock().node(addr) {
+            node.lost_disk = Some(disk.to_owned());
+        }
+    }
+
     /// Members that the node's heartbeat responses have from now on, and those of its reports of
     /// partition `pid` (0: of all).
     pub fn report(&self, addr: &str, set: Map<String, Value>, part: Map<String, Value>, pid: u64) {
@@ -674,6 +686,7 @@ impl Fleet {
         if let Some(node) = self.lock().node(addr) {
             node.over.clear();
             node.over_part.clear();
+            node.lost_disk = None;
         }
     }
 
@@ -759,6 +772,12 @@ impl Node {
         self.view.up && !self.is_cut_off
     }
 
+    /// Its process has loaded the replica, and has not lost its disk.
+    pub(super) fn has_open(&self, pid: u64) -> bool {
+        let is_lost = |disk: &String| self.view.parts.get(&pid).is_some_and(|it| it.disk == *disk);
+        !self.unloaded.contains(&pid) && !self.lost_disk.iter().any(is_lost)
+    }
+
     fn new(kind: Kind, addr: String, zone: String, media: &'static str) -> Self {
         Self {
             view: NodeView { addr, kind, id: 0, up: false, zone, parts: BTreeMap::new() },
@@ -789,6 +808,7 @@ impl Node {
             upgraded: None,
             loads_for: None,
             unloaded: BTreeSet::new(),
+            lost_disk: None,
             page_takes: None,
             release: Release::default(),
             cannot_store: false,

@@ -34,9 +34,7 @@ impl State {
             self.nodes.iter().any(|node| {
                 let view = &node.view;
                 let is_up = view.id == *id && view.kind == kind && node.is_reachable();
-                is_up
-                    && !node.unloaded.contains(&pid)
-                    && view.parts.get(&pid).is_some_and(Part::is_member)
+                is_up && node.has_open(pid) && view.parts.get(&pid).is_some_and(Part::is_member)
             })
         })
     }

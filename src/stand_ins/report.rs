@@ -72,7 +72,7 @@ pub(super) fn heartbeat(state: &mut State, addr: &str) -> Option<Vec<u8>> {
         (*pid, said)
     };
     let said: BTreeMap<u64, Said> =
-        node.view.parts.iter().filter(|(pid, _)| !node.unloaded.contains(pid)).map(say).collect();
+        node.view.parts.iter().filter(|(pid, _)| node.has_open(**pid)).map(say).collect();
     let (head, name) = match node.view.kind {
         Kind::Data => (data(state, node), "PartitionReports"),
         Kind::Meta => (meta(node), "MetaPartitionReports"),

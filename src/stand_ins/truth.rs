@@ -60,8 +60,7 @@ fn holding(node: &Node, pid: u64, group: &Group, now: i64) -> Option<Holding> {
     let replica = node.replicas.get(&pid).or(former.map(|it| &it.replica))?;
     let exposed = replica.unsynced.iter().filter(|it| it.is_copy && now < it.on_disk_at);
     let mut holding = Holding {
-        unreachable_since: (!node.is_reachable() || node.unloaded.contains(&pid))
-            .then_some(node.heard),
+        unreachable_since: (!node.is_reachable() || !node.has_open(pid)).then_some(node.heard),
         started: node.started * SECOND,
         pending: replica.pending(group).collect(),
         exposed: exposed.map(|it| (it.extent, it.page)).collect(),

@@ -302,7 +302,7 @@ impl Desk {
     async fn lose_disk(&mut self, addr: &str, place: &str) -> Judged {
         let finish =
             format!("/disk/{}?{place}", self.stream.pick(&["deleteLostDisk", "reloadDisk"]));
-        self.reports(addr, &json!({"LostDisks": [DISK]}));
+        self.fleet().lose_disk(addr, DISK);
         self.health_has("DISK_BROKEN", 1).await?;
         self.is_refused(&finish).await?;
         self.begin(&format!("/disk/decommission?{place}&diskDisable=true")).await?;

@@ -6,7 +6,7 @@ use crate::nodes::{Fleet, Kind};
 use crate::run::advice::{self, Site};
 use crate::run::Cluster;
 use cfs_master::state::State;
-use serde_json::{json, Value};
+use serde_json::Value;
 use std::time::Duration;
 
 impl Site for Desk {
@@ -74,7 +74,7 @@ impl Desk {
                 && !stopped.contains(&data.addr) =>
             {
                 let disk = self.fleet().held(&data.addr).into_values().next().unwrap_or_default();
-                self.reports(&data.addr, &json!({"LostDisks": [disk]}));
+                self.fleet().lose_disk(&data.addr, &disk);
                 failed.push((data.addr, disk));
                 Vec::new()
             }

@@ -87,7 +87,7 @@ impl Run<'_> {
             Act::LostDisk if may_lose && !self.desk.fleet().is_old(host) => {
                 let Some(disk) = self.disk(host) else { return Ok(()) };
                 self.lost = Some((host.clone(), self.desk.held(host, Some(&disk))));
-                self.desk.reports(host, &json!({"LostDisks": [disk]}));
+                self.desk.fleet().lose_disk(host, &disk);
             }
             _ => {}
         }
