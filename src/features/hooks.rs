@@ -19,6 +19,7 @@ use crate::wire::report::Response;
 use std::time::Duration;
 
 pub(crate) use parts::unreadable_parts;
+pub(crate) use scrub::run::awaits_reports;
 /// Compares replicas before a move relies on them.
 pub(crate) use scrub::run::inquiry::inquire;
 pub(crate) use scrub::run::once as scrub_once;

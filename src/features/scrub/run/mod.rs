@@ -223,7 +223,7 @@ fn pays(
 }
 
 /// A new leader would take a node that it has not heard for one that is down.
-fn awaits_reports(master: &Master) -> bool {
+pub(crate) fn awaits_reports(master: &Master) -> bool {
     let reports = master.reports();
     let is_unheard = |addr| reports.data_node(addr).is_none_or(|it| it.heard_at.is_none());
     reports.presumes(master.env.now().0)

@@ -17,11 +17,15 @@ use crate::mutants::mutant;
 use crate::plan::moves::gate::{is_failing, Proof};
 use crate::plan::moves::settling::is_deferred;
 use crate::plan::overdue::Overdue;
+use crate::plan::reports::Reports;
 use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use std::collections::BTreeSet;
+use std::time::Duration;
 use tokio::sync::SemaphorePermit;
+
+const REPORTS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Extents on which the scrubber is to compare all replicas.
 pub(crate) struct Inquiry<'a> {
@@ -58,6 +62,21 @@ fn pieces(extents: &[Extent]) -> Vec<&[Extent]> {
     extents.split_inclusive(is_last).collect()
 }
 
+/// Reports whose restarts are on record. Those decide which extents are doubtful.
+async fn reports_on_record(target: Target<'_>) -> Result<Reports, ApiError> {
+    let master = target.master;
+    if !master.state().verifies() || mutant!("a comparison precedes the record of restarts") {
+        return Ok(master.reports());
+    }
+    while hooks::awaits_reports(master) {
+        target.note_wait(Reason::NewMasterLeader);
+        master.env.sleep(REPORTS_POLL_INTERVAL).await;
+    }
+    let reports = master.reports();
+    hooks::record_restarts(master).await?;
+    Ok(reports)
+}
+
 /// A comparison among the old hosts that can be read.
 pub(super) struct Survey<'a> {
     pub target: Target<'a>,
@@ -70,11 +89,7 @@ impl<'a> Survey<'a> {
     /// Resumes the last one, unless its hosts have changed or restarted. After an error it leaves out failing disks.
     pub async fn begin(target: Target<'a>) -> Result<Self, ApiError> {
         let Target { master, mv, from } = target;
-        let reports = master.reports();
-        // The restarts that these reports show decide which extents are doubtful.
-        if master.state().verifies() && !mutant!("a comparison precedes the record of restarts") {
-            hooks::record_restarts(master).await?;
-        }
+        let reports = reports_on_record(target).await?;
         let moment = master.moment();
         let (cluster, dp) =
             (moment.view(&reports), moment.state.data_partitions.get(&mv.partition));
