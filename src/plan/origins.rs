@@ -5,11 +5,11 @@
 
 use crate::copies::is_inherited;
 use crate::limits;
-use crate::model::{DataPartition, Ending, PartitionKind, Phase, Task};
+use crate::model::{DataPartition, Ending, PartitionKind, Task};
 use crate::mutants::mutant;
 use crate::overdue::{has_copied, Overdue, Restart};
 use crate::state::State;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Nodes repair an extent only a minute after its last append. Half of that allows for their clocks.
 const REPAIRED_AFTER_SECS: i64 = 30;
@@ -152,26 +152,26 @@ impl File {
 
 /// The replica on `addr` was once the only one, so an open file may still append to it alone.
 pub(crate) fn was_single(state: &State, dp: &DataPartition, addr: &str) -> bool {
-    let relay = state
-        .moves
-        .get(&(PartitionKind::Data, dp.partition_id))
-        .filter(|mv| mv.task == Task::Relay);
-    let now = dp.hosts.iter().filter(|host| relay.is_none_or(|mv| mv.to.addr != **host)).count();
-    let done = state.past_moves.values().rev().filter(|it| {
-        (it.kind, it.partition, it.ending) == (PartitionKind::Data, dp.partition_id, Ending::Done)
-    });
-    let earlier = done.scan(now, |hosts, it| {
-        match it.last.task {
-            Task::Add => *hosts = hosts.saturating_sub(1),
-            Task::Remove => *hosts += 1,
-            // Beside a surplus replica, the old one leaves without a replacement.
-            _ if it.last.to.addr.is_empty() && it.last.phase == Phase::Leaving => *hosts += 1,
-            Task::Relay | Task::Replace => {}
-        }
-        Some(*hosts)
-    });
-    dp.peers.iter().next().is_some_and(|it| it.addr == addr)
-        && [now].into_iter().chain(earlier).any(|hosts| hosts <= 1)
+    if dp.peers.iter().next().is_none_or(|it| it.addr != addr) {
+        return false;
+    }
+    let key = (PartitionKind::Data, dp.partition_id);
+    let mut hosts = BTreeSet::from_iter(dp.hosts.iter());
+    if let Some(relay) = state.moves.get(&key).filter(|mv| mv.task == Task::Relay) {
+        hosts.remove(&relay.to.addr);
+    }
+    // A verified copy stays, however its move ends.
+    let mut changes = Vec::from_iter(state.past_moves.values().filter(|it| {
+        (it.kind, it.partition) == key
+            && (it.ending == Ending::Done || it.last.transfer.evidence.is_some())
+    }));
+    changes.sort_by_key(|it| it.ended);
+    // Undoes them, the last one first.
+    while let Some(mv) = changes.pop().map(|it| &it.last).filter(|_| hosts.len() > 1) {
+        hosts.remove(&mv.to.addr);
+        hosts.extend(mv.task.takes_away().then_some(&mv.from));
+    }
+    hosts.len() <= 1
 }
 
 /// The third host may have only what one old replica gave it. It is the target of a move, or is left from one that
@@ -187,26 +187,46 @@ pub(crate) fn is_pair_with_copy(state: &State, dp: &DataPartition) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Move, PastMove};
+    use crate::model::{Evidence, Move, PastMove};
     use crate::world::World;
+
+    /// `+b` adds a host, `-b` removes it, `b>c` moves it, and `b|c` is a move that is aborted with both as hosts.
+    fn past_move(step: &str, addr: impl Fn(u8) -> String) -> PastMove {
+        let (task, ending, from, to) = match *step.as_bytes() {
+            [b'+', to] => (Task::Add, Ending::Done, None, Some(to)),
+            [b'-', from] => (Task::Replace, Ending::Done, Some(from), None),
+            [from, b'>', to] => (Task::Relay, Ending::Done, Some(from), Some(to)),
+            [from, b'|', to] => (Task::Relay, Ending::Cancelled, Some(from), Some(to)),
+            _ => panic!("no step: {step}"),
+        };
+        let mut last = Move { task, from: from.map(&addr).unwrap_or_default(), ..Move::default() };
+        last.transfer.evidence = to.map(|_| Evidence::Bytes);
+        last.to.addr = to.map(&addr).unwrap_or_default();
+        PastMove { ending, last, ..PastMove::default() }
+    }
 
     #[test]
     fn a_replica_was_single_only_if_the_number_of_hosts_has_been_one() {
-        use Task::{Add, Remove, Replace};
-        for (tasks, was) in [
-            (&[Add, Add][..], true),
-            (&[Remove, Remove, Add, Add], true),
-            (&[Add, Add, Remove, Add], true),
-            (&[Remove, Add, Remove, Add], false),
-            (&[Add, Replace, Add, Replace], false),
+        // The hosts are a, b and c in the end.
+        for (steps, was) in [
+            ("+b +c", true),
+            ("-b -c +b +c", true),
+            ("+b +c -c +c", true),
+            ("+b +d d>c", true),
+            ("+b +d d|c -d", true),
+            ("-c +c -b +b", false),
+            ("+d -d +e -e", false),
+            ("d|b -d e|c -e", false),
         ] {
             let (mut world, _, dp) = World::with_data_partition(3);
-            for (number, task) in (1..).zip(tasks.iter().copied()) {
-                let last = Move { task, phase: Phase::Leaving, ..Move::default() };
-                let partition = dp.partition_id;
-                world.put(PastMove { number, partition, last, ..PastMove::default() });
+            let addr = |name: u8| {
+                let host = dp.hosts.get(usize::from(name - b'a'));
+                host.cloned().unwrap_or_else(|| name.to_string())
+            };
+            for (number, step) in (1..).zip(steps.split(' ')) {
+                world.put(PastMove { number, partition: dp.partition_id, ..past_move(step, addr) });
             }
-            assert_eq!(was_single(&world.state, &dp, &dp.hosts[0]), was, "{tasks:?}");
+            assert_eq!(was_single(&world.state, &dp, &dp.hosts[0]), was, "{steps}");
         }
     }
 }
