@@ -303,10 +303,12 @@ impl Desk {
         let finish =
             format!("/disk/{}?{place}", self.stream.pick(&["deleteLostDisk", "reloadDisk"]));
         self.fleet().lose_disk(addr, DISK);
+        let had_lost_replicas = std::mem::replace(&mut self.has_lost_replicas, true);
         self.health_has("DISK_BROKEN", 1).await?;
         self.is_refused(&finish).await?;
         self.begin(&format!("/disk/decommission?{place}&diskDisable=true")).await?;
         self.disk_is_drained(addr).await?;
+        self.has_lost_replicas = had_lost_replicas;
         self.order(&finish).await?;
         self.fleet().truth(addr);
         self.health_has("DISK_BROKEN", 0).await?;
