@@ -88,7 +88,12 @@ impl Requests<'_> {
         self.claiming(txn, (id, self.rank(), &request.from), |txn| self.mark(txn, id, request))
     }
 
-    fn mark(&self, txn: &mut Txn, id: PartitionId, request: &DecommissionRequest) -> Marked {
+    pub(super) fn mark(
+        &self,
+        txn: &mut Txn,
+        id: PartitionId,
+        request: &DecommissionRequest,
+    ) -> Marked {
         let Some(dp) = txn.data_partition(id) else {
             return Marked::Refused(errors::DATA_PARTITION_NOT_EXISTS);
         };

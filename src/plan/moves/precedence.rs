@@ -4,16 +4,21 @@
 //! the record of the move that has displaced it, and is queued again when that ends.
 
 use super::attempts::Paused;
+use super::drain::disk::is_whole;
 use super::fields;
 use super::gate::Forced;
 use super::movable::left_at;
 use super::origin::Origin;
+use crate::cluster::Cluster;
+use crate::ids::PartitionId;
+use crate::life::Life;
 use crate::model::record::Extension;
 use crate::model::{
     DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, Duty, Move,
     PartitionKind, Phase, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
+use crate::partition::life;
 use crate::quorum::Quorum;
 use crate::state::State;
 use crate::waits::Reason;
@@ -46,6 +51,25 @@ impl Rank {
 
     pub fn of_move(mv: &Move) -> Self {
         Self::of(&mv.actor, mv.duty)
+    }
+
+    /// Draining a dead replica is healing. A queued move of a live one could not begin before it.
+    /// A partial drain still waits: the displaced move would erase its failure, and it would report success.
+    #[doc(hidden)]
+    pub fn of_drain(cluster: &Cluster<'_>, drain: &DecommissionDisk, id: PartitionId) -> Self {
+        let (state, from) = (cluster.state, &drain.src_addr);
+        let queued =
+            state.data_partitions.get(&id).zip(state.moves.get(&(PartitionKind::Data, id)));
+        let heals = queued.filter(|_| is_whole(drain)).is_some_and(|(dp, mv)| {
+            life(cluster, &**dp, from) == Life::Dead
+                && life(cluster, &**dp, &mv.from) == Life::Live
+                && !Displaced::chain(mv).any(|it| it.mv.from == *from)
+        });
+        if heals {
+            Self::Heal
+        } else {
+            Self::Operator
+        }
     }
 }
 

@@ -10,6 +10,7 @@ use crate::model::{
 };
 use crate::plan::autopilot::Drains;
 use crate::plan::moves::drain::{disk, meta};
+use crate::plan::moves::precedence::Rank;
 use crate::state::Txn;
 
 /// The partitions of a disk that did not simply get a move.
@@ -31,7 +32,16 @@ impl Requests<'_> {
     ) -> Queued {
         let mut queued = Queued::default();
         for &id in ids {
-            match self.decommission(txn, id, &disk::request_for(disk, id)) {
+            let request = disk::request_for(disk, id);
+            let rank = Rank::of_drain(&self.cluster, disk, id);
+            let mark = |txn: &mut Txn| match self.mark(txn, id, &request) {
+                // The queued move stays. A failure would overwrite its marks on the partition.
+                Marked::Refused(why) if rank == Rank::Heal => {
+                    Marked::Performing { same_source: false, why }
+                }
+                marked => marked,
+            };
+            match self.claiming(txn, (id, rank, &request.from), mark) {
                 Marked::Queued(None) => {}
                 Marked::Performing { same_source: true, .. } => disk::adopt(txn, disk, id),
                 Marked::Resumed { repairs_on } => {

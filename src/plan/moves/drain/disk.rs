@@ -89,9 +89,13 @@ fn ending(state: &State, disk: &DecommissionDisk) -> DecommissionStatus {
     }
 }
 
+/// The drain is to empty its disk.
+pub(crate) fn is_whole(disk: &DecommissionDisk) -> bool {
+    disk.decommission_limit == 0 && disk.dst_addr.is_empty() && disk.disk_disable
+}
+
 fn has_rest(state: &State, disk: &DecommissionDisk) -> bool {
-    let is_whole = disk.decommission_limit == 0 && disk.dst_addr.is_empty() && disk.disk_disable;
-    is_whole && on_disk(state, &disk.src_addr, &disk.disk_path).any(|dp| is_needed(state, dp))
+    is_whole(disk) && on_disk(state, &disk.src_addr, &disk.disk_path).any(|dp| is_needed(state, dp))
 }
 
 /// Queues the drain of a disk, or resumes a paused one.
