@@ -4,6 +4,7 @@ use super::changes::remember;
 use super::import::read_move;
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, Ending, Key, Move, PartitionKind};
+use crate::plan::moves::drain::disk;
 use crate::plan::moves::precedence::{yields, Displaced, Rank};
 use crate::state::{State, Txn};
 
@@ -56,7 +57,9 @@ pub(super) fn restore(state: &State, txn: &mut Txn, ended: &Move, wall_secs: i64
     let Some(displaced) = Displaced::behind(ended) else { return };
     match txn.data_partition(ended.partition).as_deref().cloned() {
         Some(mut dp) => {
+            let before = dp.clone();
             txn.put(displaced.restore(state, &mut dp, wall_secs));
+            disk::keep_failure(txn, &before, &dp);
             txn.put(dp);
         }
         None => {

@@ -85,15 +85,21 @@ impl Requests<'_> {
         id: PartitionId,
         request: &DecommissionRequest,
     ) -> Marked {
-        self.claiming(txn, (id, self.rank(), &request.from), |txn| self.mark(txn, id, request))
+        self.decommission_at(self.rank(), txn, id, request)
     }
 
-    pub(super) fn mark(
+    /// The same with another rank than that of the actor.
+    pub(super) fn decommission_at(
         &self,
+        rank: Rank,
         txn: &mut Txn,
         id: PartitionId,
         request: &DecommissionRequest,
     ) -> Marked {
+        self.claiming(txn, (id, rank, &request.from), |txn| self.mark(txn, id, request))
+    }
+
+    fn mark(&self, txn: &mut Txn, id: PartitionId, request: &DecommissionRequest) -> Marked {
         let Some(dp) = txn.data_partition(id) else {
             return Marked::Refused(errors::DATA_PARTITION_NOT_EXISTS);
         };

@@ -4,7 +4,6 @@
 //! the record of the move that has displaced it, and is queued again when that ends.
 
 use super::attempts::Paused;
-use super::drain::disk::is_whole;
 use super::fields;
 use super::gate::Forced;
 use super::movable::left_at;
@@ -54,13 +53,12 @@ impl Rank {
     }
 
     /// Draining a dead replica is healing. A queued move of a live one could not begin before it.
-    /// A partial drain still waits: the displaced move would erase its failure, and it would report success.
     #[doc(hidden)]
     pub fn of_drain(cluster: &Cluster<'_>, drain: &DecommissionDisk, id: PartitionId) -> Self {
         let (state, from) = (cluster.state, &drain.src_addr);
         let queued =
             state.data_partitions.get(&id).zip(state.moves.get(&(PartitionKind::Data, id)));
-        let heals = queued.filter(|_| is_whole(drain)).is_some_and(|(dp, mv)| {
+        let heals = queued.is_some_and(|(dp, mv)| {
             life(cluster, &**dp, from) == Life::Dead
                 && life(cluster, &**dp, &mv.from) == Life::Live
                 && !Displaced::chain(mv).any(|it| it.mv.from == *from)
@@ -221,7 +219,7 @@ pub fn waits_behind(first: &Move) -> Reason {
 mod tests {
     use super::*;
     use crate::model::StepTaken;
-    use crate::world::{data_addr, World};
+    use crate::world::{data_addr, data_report, World};
 
     #[test]
     fn a_displaced_move_without_its_old_replica_is_queued_again_after_a_cancellation() {
@@ -256,6 +254,25 @@ mod tests {
             let again = Displaced::take(&mut dp, &mv).restore(&world.state, &mut dp, 0);
             assert_eq!([again.raft_force, again.extra.part::<Forced>().0], [!has_left; 2]);
         }
+    }
+
+    #[test]
+    fn only_the_drain_of_a_dead_replica_ranks_above_the_move_of_a_live_one() {
+        let (mut world, _, dp) = World::with_data_partition(4);
+        let (partition, [dead, moved, other]) = (dp.partition_id, [0, 1, 2].map(|n| &dp.hosts[n]));
+        world.hear_data_partitions(&[&dp]);
+        world.pass(3_600);
+        for host in [moved, other] {
+            world.hear_replicas(host, &[data_report(&dp, host == moved)]);
+        }
+        let mut rank = |drained: &str, from: &str| {
+            let (kind, from) = (PartitionKind::Data, from.to_owned());
+            world.put(Move { number: 1, kind, partition, from, ..Move::default() });
+            let drain = DecommissionDisk::new(drained, "/disk1");
+            Rank::of_drain(&world.view(), &drain, partition)
+        };
+        assert_eq!(rank(dead, moved), Rank::Heal);
+        assert_eq!([rank(other, moved), rank(dead, dead), rank(moved, dead)], [Rank::Operator; 3]);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use crate::ids::PartitionId;
 use crate::master::moves::decommission::Marked;
+use crate::master::moves::import::read_move;
 use crate::master::moves::requests::Requests;
 use crate::master::moves::MetaMove;
 use crate::model::balance::status;
@@ -34,20 +35,19 @@ impl Requests<'_> {
         for &id in ids {
             let request = disk::request_for(disk, id);
             let rank = Rank::of_drain(&self.cluster, disk, id);
-            let mark = |txn: &mut Txn| match self.mark(txn, id, &request) {
-                // The queued move stays. A failure would overwrite its marks on the partition.
-                Marked::Refused(why) if rank == Rank::Heal => {
-                    Marked::Performing { same_source: false, why }
-                }
-                marked => marked,
-            };
-            match self.claiming(txn, (id, rank, &request.from), mark) {
+            match self.decommission_at(rank, txn, id, &request) {
                 Marked::Queued(None) => {}
                 Marked::Performing { same_source: true, .. } => disk::adopt(txn, disk, id),
                 Marked::Resumed { repairs_on } => {
                     queued.repairs.extend(repairs_on.map(|on| (id, on)))
                 }
-                Marked::Queued(Some(why)) | Marked::Performing { why, .. } => {
+                // Beside another move it is skipped: a failure would overwrite that move's marks.
+                Marked::Refused(why) if read_move(txn, id).is_none() => {
+                    disk::fail_partition(txn, disk, id, &why)
+                }
+                Marked::Queued(Some(why))
+                | Marked::Performing { why, .. }
+                | Marked::Refused(why) => {
                     let err_msg = why.to_string();
                     queued.skipped.push(IgnoredPartition {
                         partition_id: id,
@@ -55,7 +55,6 @@ impl Requests<'_> {
                         ..Default::default()
                     });
                 }
-                Marked::Refused(why) => disk::fail_partition(txn, disk, id, &why),
             }
         }
         queued

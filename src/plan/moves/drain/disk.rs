@@ -89,13 +89,9 @@ fn ending(state: &State, disk: &DecommissionDisk) -> DecommissionStatus {
     }
 }
 
-/// The drain is to empty its disk.
-pub(crate) fn is_whole(disk: &DecommissionDisk) -> bool {
-    disk.decommission_limit == 0 && disk.dst_addr.is_empty() && disk.disk_disable
-}
-
 fn has_rest(state: &State, disk: &DecommissionDisk) -> bool {
-    is_whole(disk) && on_disk(state, &disk.src_addr, &disk.disk_path).any(|dp| is_needed(state, dp))
+    let is_whole = disk.decommission_limit == 0 && disk.dst_addr.is_empty() && disk.disk_disable;
+    is_whole && on_disk(state, &disk.src_addr, &disk.disk_path).any(|dp| is_needed(state, dp))
 }
 
 /// Queues the drain of a disk, or resumes a paused one.
@@ -164,6 +160,29 @@ pub fn fail_partition(txn: &mut Txn, disk: &DecommissionDisk, id: PartitionId, w
     let mut dp = DataPartition::clone(&dp);
     fields::refused(&mut dp, disk, why);
     txn.put(dp);
+}
+
+/// Moves a drain's failure into the drain's record, if another move has overwritten it on the partition.
+#[doc(hidden)]
+pub fn keep_failure(txn: &mut Txn, before: &DataPartition, after: &DataPartition) {
+    let has_failed = |dp: &DataPartition| dp.decommission_status == DecommissionStatus::FAIL;
+    if !has_failed(before) || has_failed(after) {
+        return;
+    }
+    let drain = read(txn, &before.decommission_src_addr, &before.decommission_src_disk_path);
+    let Some(drain) = drain.filter(|it| it.decommission_term == before.decommission_term) else {
+        return;
+    };
+    let mut failed = drain.residual_decommission_dps.to_vec();
+    failed.push(IgnoredPartition {
+        partition_id: before.partition_id,
+        err_msg: before.decommission_error_message.to_string(),
+        ..Default::default()
+    });
+    txn.put(DecommissionDisk {
+        residual_decommission_dps: failed.into(),
+        ..DecommissionDisk::clone(&drain)
+    });
 }
 
 /// Records that the moves of `count` partitions are queued, except for the `skipped` ones.

@@ -13,8 +13,9 @@ use crate::model::{
 };
 use crate::model::{Ending, Move, PastMove};
 use crate::moves::disks::{leavers, Tally};
+use crate::moves::fields;
 use crate::state::{Outcome, State, Stored, Txn};
-use crate::wire::reply::ApiError;
+use crate::wire::reply::{errors, ApiError};
 use crate::wire::report::BadDiskStat;
 use crate::world::{data_addr, World, WALL};
 
@@ -163,6 +164,24 @@ fn a_skipped_partition_is_awaited_also_after_a_pause() {
     cluster.stop_disk("/b", Status::PAUSE);
     cluster.drain_disk("/b").unwrap();
     assert_eq!(leavers(&cluster.0, &cluster.disk("/b")), [PartitionId(3)]);
+}
+
+#[test]
+fn a_partial_drain_fails_also_if_another_move_has_overwritten_the_failure() {
+    for (age, status) in [(0, Status::FAIL), (1, Status::SUCCESS)] {
+        let mut cluster = Cluster::new();
+        cluster.drain_disk("/a").unwrap();
+        let marked = DecommissionDisk { decommission_limit: 1, ..cluster.disk("/a") };
+        cluster.put(marked.clone());
+        cluster.commit(|txn| disk::start(txn, &marked, 1, &[], WALL));
+        let after = DataPartition::clone(&cluster.0.data_partitions[&PartitionId(1)]);
+        let drain =
+            DecommissionDisk { decommission_term: marked.decommission_term - age, ..marked };
+        let mut before = after.clone();
+        fields::refused(&mut before, &drain, &errors::DATA_PARTITION_NOT_EXISTS);
+        cluster.commit(|txn| disk::keep_failure(txn, &before, &after));
+        assert_eq!(disk::status(&cluster.0, &Tally::of(&cluster.0), &cluster.disk("/a")), status);
+    }
 }
 
 #[test]
