@@ -221,7 +221,7 @@ pub(super) struct Node {
     /// Replicas on its disks that its process has not opened.
     pub unloaded: BTreeSet<u64>,
     /// See [`Fleet::lose_disk`].
-    lost_disk: Option<String>,
+    pub(super) lost_disk: Option<String>,
     /// See [`Fleet::copy_slowly`].
     pub page_takes: Option<Duration>,
     pub release: Release,
@@ -774,8 +774,12 @@ impl Node {
 
     /// Its process has loaded the replica, and has not lost its disk.
     pub(super) fn has_open(&self, pid: u64) -> bool {
-        let is_lost = |disk: &String| self.view.parts.get(&pid).is_some_and(|it| it.disk == *disk);
-        !self.unloaded.contains(&pid) && !self.lost_disk.iter().any(is_lost)
+        !self.unloaded.contains(&pid) && !self.has_lost(pid)
+    }
+
+    /// The replica is on its lost disk.
+    pub(super) fn has_lost(&self, pid: u64) -> bool {
+        self.view.parts.get(&pid).is_some_and(|it| self.lost_disk.as_ref() == Some(&it.disk))
     }
 
     fn new(kind: Kind, addr: String, zone: String, media: &'static str) -> Self {

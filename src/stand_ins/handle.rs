@@ -118,11 +118,9 @@ pub(super) fn handle(
                 repl: request["ReplicaNum"].as_i64().unwrap_or_default(),
                 ..Part::default()
             };
+            let mut avoided = Vec::deserialize(&request["DecommissionedDisks"]).unwrap_or_default();
             // A node puts no partition on a disk that it has lost.
-            let lost = state.node(addr).and_then(|it| it.over.get("LostDisks").cloned());
-            let avoided = [&request["DecommissionedDisks"], &lost.unwrap_or_default()]
-                .map(|it| Vec::<String>::deserialize(it).unwrap_or_default())
-                .concat();
+            avoided.extend(state.node(addr).and_then(|it| it.lost_disk.clone()));
             let is_new = number("CreateType") == Some(1);
             state.create_data(addr, pid, part, is_new, &avoided).map_or_else(refuse, ok)
         }

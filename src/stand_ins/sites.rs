@@ -65,9 +65,9 @@ impl Fleet {
 
     /// Whether the node runs and has this replica.
     pub fn serves(&self, addr: &str, pid: u64) -> bool {
-        self.lock()
-            .node(addr)
-            .is_some_and(|node| node.view.up && node.view.parts.contains_key(&pid))
+        self.lock().node(addr).is_some_and(|node| {
+            node.view.up && node.view.parts.contains_key(&pid) && !node.has_lost(pid)
+        })
     }
 
     /// What the node would respond to a heartbeat, as JSON.

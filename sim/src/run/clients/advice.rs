@@ -37,8 +37,7 @@ fn broken(text: String) -> Violation {
 }
 
 /// Returns when all is healed, or what is left needs hands: nodes to start or add, or disks to replace.
-/// `failed` has the disks whose replicas are lost although their nodes still list them.
-pub async fn follow(site: &mut impl Site, failed: &[(String, String)]) -> Result<(), Violation> {
+pub async fn follow(site: &mut impl Site) -> Result<(), Violation> {
     let mut done = BTreeSet::new();
     for _ in 0..=COMMANDS_MAX {
         let health = health_after_start(site).await?;
@@ -52,7 +51,7 @@ pub async fn follow(site: &mut impl Site, failed: &[(String, String)]) -> Result
             accepts(site, &target).await?;
         }
         if changes.is_empty() {
-            return heals_in_time(site, &incidents, failed).await;
+            return heals_in_time(site, &incidents).await;
         }
         for (target, _) in changes {
             if !done.insert(target.clone()) {
@@ -147,11 +146,7 @@ fn promise(incident: &Value) -> Option<u64> {
     Some(starts.unwrap_or_default() + COUNTDOWN_SLACK_SECS + 2 * takes)
 }
 
-async fn heals_in_time(
-    site: &mut impl Site,
-    incidents: &[&Value],
-    failed: &[(String, String)],
-) -> Result<(), Violation> {
+async fn heals_in_time(site: &mut impl Site, incidents: &[&Value]) -> Result<(), Violation> {
     let of_replicas = ["NODE_DOWN", "DISK_BROKEN", "REPLICA_LOST"];
     let losses = incidents
         .iter()
@@ -175,7 +170,7 @@ async fn heals_in_time(
     let is_named =
         |key: &PartitionKey| needs_duty || (names_moves && state.moves.contains_key(key));
     let may_lack_host = BTreeSet::from_iter(partitions(state).map(|it| it.0).filter(is_named));
-    while let Some(((kind, id), working)) = lacks_replicas(site, failed, &excused, &may_lack_host) {
+    while let Some(((kind, id), working)) = lacks_replicas(site, &excused, &may_lack_host) {
         if site.truth().2 > began + Duration::from_secs(secs) {
             let told = serde_json::to_string(incidents).unwrap_or_default();
             return Err(broken(format!(
@@ -214,17 +209,12 @@ fn partitions(state: &State) -> impl Iterator<Item = (PartitionKey, u8)> + '_ {
 /// A partition with too few working replicas on the nodes, and their number. Those on `excused` nodes count.
 fn lacks_replicas(
     site: &impl Site,
-    failed: &[(String, String)],
     excused: &BTreeSet<String>,
     may_lack_host: &BTreeSet<PartitionKey>,
 ) -> Option<(PartitionKey, usize)> {
     let (state, fleet, _) = site.truth();
     partitions(state).find_map(|(key @ (_, id), wanted)| {
-        let works = |host: &&String| {
-            let is_on = |disk: &String| fleet.held(host).get(&id.0) == Some(disk);
-            fleet.serves(host, id.0)
-                && !failed.iter().any(|(node, disk)| node == *host && is_on(disk))
-        };
+        let works = |host: &&String| fleet.serves(host, id.0);
         let hosts = crate::checks::copies::counted(state, key);
         let working = hosts.iter().filter(|host| works(host) || excused.contains(*host)).count();
         let most = if may_lack_host.contains(&key) { hosts.len() } else { usize::MAX };

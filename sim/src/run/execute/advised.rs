@@ -51,6 +51,6 @@ impl Run {
         let mut visit = Visit { run: self, env };
         visit.request("/autopilot/set?wait=1m").await;
         visit.wait(10).await?;
-        advice::follow(&mut visit, &[]).await
+        advice::follow(&mut visit).await
     }
 }

@@ -41,7 +41,7 @@ impl Desk {
         }
         // The failures are noticed by then, and a new leader has ended its watch.
         self.pass(CHECKED_WITHIN).await?;
-        advice::follow(self, &failed).await?;
+        advice::follow(self).await?;
 
         self.pilot("set?duty=all&mode=advise").await?;
         self.fleet().addrs().iter().for_each(|addr| self.fill_up(addr, false));
