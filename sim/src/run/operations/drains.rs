@@ -24,7 +24,7 @@ impl Desk {
         self.order(&format!("{drain}&plan=true")).await?;
         self.fails_over = self.stream.chance(300);
         let first = self.state().counter(Counter::Move) + 1;
-        let has_three = node.parts.values().all(|part| part.peers.len() == 3);
+        let has_three = self.has_three(addr);
         let variant = self.stream.below(13);
         let has_waited = variant >= 11;
         match variant {
@@ -72,6 +72,13 @@ impl Desk {
             self.expect(is_right, format!("a move without faults ends as ordered: {past:?}"))?;
         }
         self.rejoin(addr).await
+    }
+
+    /// Each partition of the data node has three replicas.
+    fn has_three(&self, addr: &str) -> bool {
+        let nodes = self.nodes(Kind::Data);
+        let mut parts = nodes.iter().filter(|it| it.addr == addr).flat_map(|it| it.parts.values());
+        parts.all(|part| part.peers.len() == 3)
     }
 
     /// Orders a drain, and waits for its first moves.
@@ -263,7 +270,8 @@ impl Desk {
         let place = format!("addr={addr}&disk={DISK}");
         // The record of an earlier drain stops an automatic one.
         self.ask(&format!("/disk/deleteDecommissionDiskRecord?{place}")).await;
-        if self.stream.chance(250) && !self.fleet().is_old(&addr) {
+        // A partition of two replicas has no quorum without one, so it needs `recover`. `follow_advice` tests that.
+        if self.stream.chance(250) && !self.fleet().is_old(&addr) && self.has_three(&addr) {
             return self.lose_disk(&addr, &place).await;
         }
         let (failing, threshold) =
