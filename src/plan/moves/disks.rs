@@ -111,11 +111,14 @@ pub fn on_disk<'a>(
 
 /// The partitions that the drain has skipped, and that still have a replica on the disk.
 pub(super) fn skipped_on(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
-    let is_there = |id: &PartitionId| {
-        let dp = state.data_partitions.get(id);
-        dp.is_some_and(|dp| dp.disk_on(&disk.src_addr) == Some(&disk.disk_path))
-    };
-    disk.ignore_decommission_dps.iter().map(|it| it.partition_id).filter(is_there).collect()
+    let skipped = disk.ignore_decommission_dps.iter().map(|it| it.partition_id);
+    skipped.filter(|id| is_on(state, disk, *id)).collect()
+}
+
+/// The partition has a replica on the drain's disk.
+pub(super) fn is_on(state: &State, disk: &DecommissionDisk, id: PartitionId) -> bool {
+    let dp = state.data_partitions.get(&id);
+    dp.is_some_and(|dp| dp.disk_on(&disk.src_addr) == Some(&disk.disk_path))
 }
 
 /// Partitions that have to leave a disk: those with a replica there, and those that are leaving already or

@@ -9,7 +9,7 @@ use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
     IgnoredPartition, Key, Record,
 };
-use crate::moves::disks::{on_disk, skipped_on, standing, Tally};
+use crate::moves::disks::{is_on, on_disk, skipped_on, standing, Tally};
 use crate::moves::fields;
 use crate::moves::mark::DecommissionRequest;
 use crate::state::{State, Txn};
@@ -63,7 +63,11 @@ pub fn next(state: &State, tally: &Tally, disk: &DecommissionDisk, wall_secs: i6
 
 /// The status that the record should have.
 pub fn status(state: &State, tally: &Tally, disk: &DecommissionDisk) -> DecommissionStatus {
-    match standing(tally, disk) {
+    // A recorded failure counts only until something else has moved that replica.
+    let mut failed = disk.residual_decommission_dps.to_vec();
+    failed.retain(|it| is_on(state, disk, it.partition_id));
+    let current = DecommissionDisk { residual_decommission_dps: failed.into(), ..disk.clone() };
+    match standing(tally, &current) {
         DecommissionStatus::SUCCESS if disk.decommission_status != DecommissionStatus::SUCCESS => {
             ending(state, disk)
         }
@@ -115,8 +119,12 @@ pub fn queue(txn: &mut Txn, request: &DiskDecommission, wall_secs: i64) -> Resul
     record.disk_disable = request.disable;
     record.decommission_weight = request.weight;
     record.verifies_bytes = request.verifies_bytes || (record.verifies_bytes && resumes);
-    record.residual_decommission_dps = Vec::new().into();
-    if !resumes {
+    let failed = std::mem::replace(&mut record.residual_decommission_dps, Vec::new().into());
+    if resumes {
+        // They are retried. Their partitions no longer name this drain.
+        let again = record.ignore_decommission_dps.iter().chain(failed.iter());
+        record.ignore_decommission_dps = Vec::from_iter(again.cloned()).into();
+    } else {
         record.ignore_decommission_dps = Vec::new().into();
         record.decommission_dp_total = -1;
         record.decommission_limit = request.count.max(0);

@@ -166,22 +166,38 @@ fn a_skipped_partition_is_awaited_also_after_a_pause() {
     assert_eq!(leavers(&cluster.0, &cluster.disk("/b")), [PartitionId(3)]);
 }
 
+/// A drain of one partition. Another move has overwritten the failure of a drain that is `age` terms older.
+fn with_overwritten_failure(age: u64) -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.drain_disk("/a").unwrap();
+    let marked = DecommissionDisk { decommission_limit: 1, ..cluster.disk("/a") };
+    cluster.put(marked.clone());
+    cluster.commit(|txn| disk::start(txn, &marked, 1, &[], WALL));
+    let after = DataPartition::clone(&cluster.0.data_partitions[&PartitionId(1)]);
+    let drain = DecommissionDisk { decommission_term: marked.decommission_term - age, ..marked };
+    let mut before = after.clone();
+    fields::refused(&mut before, &drain, &errors::DATA_PARTITION_NOT_EXISTS);
+    cluster.commit(|txn| disk::keep_failure(txn, &before, &after));
+    cluster
+}
+
 #[test]
-fn a_partial_drain_fails_also_if_another_move_has_overwritten_the_failure() {
-    for (age, status) in [(0, Status::FAIL), (1, Status::SUCCESS)] {
-        let mut cluster = Cluster::new();
-        cluster.drain_disk("/a").unwrap();
-        let marked = DecommissionDisk { decommission_limit: 1, ..cluster.disk("/a") };
-        cluster.put(marked.clone());
-        cluster.commit(|txn| disk::start(txn, &marked, 1, &[], WALL));
-        let after = DataPartition::clone(&cluster.0.data_partitions[&PartitionId(1)]);
-        let drain =
-            DecommissionDisk { decommission_term: marked.decommission_term - age, ..marked };
-        let mut before = after.clone();
-        fields::refused(&mut before, &drain, &errors::DATA_PARTITION_NOT_EXISTS);
-        cluster.commit(|txn| disk::keep_failure(txn, &before, &after));
-        assert_eq!(disk::status(&cluster.0, &Tally::of(&cluster.0), &cluster.disk("/a")), status);
-    }
+fn an_overwritten_failure_fails_its_drain_until_the_replica_has_left() {
+    let status = |it: &Cluster| disk::status(&it.0, &Tally::of(&it.0), &it.disk("/a"));
+    assert_eq!(status(&with_overwritten_failure(1)), Status::SUCCESS);
+    let mut cluster = with_overwritten_failure(0);
+    assert_eq!(status(&cluster), Status::FAIL);
+    let dp = DataPartition::clone(&cluster.0.data_partitions[&PartitionId(1)]);
+    cluster.put(DataPartition { replicas: vec![ReplicaDisk::new(source(), "/c")].into(), ..dp });
+    assert_eq!(status(&cluster), Status::SUCCESS);
+}
+
+#[test]
+fn an_overwritten_failure_is_retried_after_a_pause() {
+    let mut cluster = with_overwritten_failure(0);
+    cluster.stop_disk("/a", Status::PAUSE);
+    cluster.drain_disk("/a").unwrap();
+    assert_eq!(leavers(&cluster.0, &cluster.disk("/a")), [PartitionId(1)]);
 }
 
 #[test]
