@@ -199,10 +199,11 @@ impl Desk {
         let mut nodes = self.nodes(Kind::Data);
         nodes.retain(|it| it.zone != "hdd");
         let addr = self.stream.pick(&nodes).addr.clone();
-        if self.draws_for("cordon") {
-            if let Some((id, _)) =
-                self.open_partitions(machines).into_iter().find(|(_, hosts)| hosts.contains(&addr))
-            {
+        let open = self.open_partitions(machines);
+        if let Some((id, _)) = open.iter().find(|(_, hosts)| hosts.contains(&addr)) {
+            // The manual rules out a drain of a volume's only writable partition.
+            let others = open.iter().filter(|it| it.0 != *id && !self.fleet().usage(it.0).1);
+            if self.draws_for("cordon") && others.count() > 1 {
                 self.order(&format!("/admin/setDpRdOnly?id={id}&rdOnly=true")).await?;
             }
         }
