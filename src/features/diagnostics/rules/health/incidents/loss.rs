@@ -4,7 +4,9 @@ use super::super::cases::{Case, Name};
 use super::super::volumes::is_in_use;
 use super::{agree, ctl, Context, Triage, NAMED_MAX};
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{Duty, Move, PartitionKey, PartitionKind, Task, VolumeType};
+use crate::model::{
+    DecommissionStatus as Status, Duty, Move, PartitionKey, PartitionKind, Task, VolumeType,
+};
 use crate::mutants::mutant;
 use crate::plan::autopilot::{explain, record_of, Obstacle};
 use crate::plan::capability::MOVES;
@@ -12,11 +14,13 @@ use crate::plan::cluster::Cluster;
 use crate::plan::copies::unverified;
 use crate::plan::liveness::Liveness;
 use crate::plan::moves::allowed::stalls_pair;
+use crate::plan::moves::drain::meta;
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
 use crate::plan::partition::{is_lost, Partition, Trouble};
 use crate::plan::waits::Reason;
 use crate::plan::writes::{Budgets, Outlook};
+use crate::state::State;
 use crate::view::incident::Incident;
 use crate::view::units::{age, count, size};
 use crate::wire::reply::abridged;
@@ -44,6 +48,8 @@ pub struct Loss {
     /// Working partitions that cannot be rebuilt until nodes are upgraded.
     too_old: usize,
     moving: usize,
+    /// Working partitions that neither a move nor a drain is going to rebuild.
+    left_to_heal: usize,
     bytes: u64,
 }
 
@@ -90,6 +96,8 @@ impl Loss {
                     || (mv.task == Task::Add && !nodes.contains(mv.to.addr.as_str()))
             };
             loss.moving += usize::from(mv.is_some_and(|it| rebuilds(it) && !is_stalled(state, it)));
+            loss.left_to_heal +=
+                usize::from(!mv.is_some_and(|it| rebuilds(it)) && !is_drained(state, key, nodes));
             let reported =
                 cluster.reports.data_partition(id).filter(|_| kind == PartitionKind::Data);
             loss.bytes = loss.bytes.saturating_add(reported.map_or(0, |it| it.used()));
@@ -156,6 +164,22 @@ impl Loss {
             }),
             _ => false,
         }
+    }
+}
+
+/// A drain of one of these nodes is in progress where the partition has its replica.
+fn is_drained(state: &State, (kind, id): PartitionKey, nodes: &BTreeSet<&str>) -> bool {
+    match kind {
+        PartitionKind::Data => state.data_partitions.get(&id).is_some_and(|dp| {
+            let hosts = dp.hosts.iter().filter(|it| nodes.contains(it.as_str()));
+            hosts.flat_map(|it| state.decommission_disks_of(it)).any(|it| {
+                matches!(it.decommission_status, Status::MARKED | Status::RUNNING)
+                    && dp.disk_on(&it.src_addr) == Some(&it.disk_path)
+            })
+        }),
+        PartitionKind::Meta => state.meta_partitions.get(&id).is_some_and(|mp| {
+            meta::goals(state).iter().any(|it| nodes.contains(it) && mp.has_host(it))
+        }),
     }
 }
 
@@ -245,6 +269,14 @@ impl Triage<'_> {
                 let text = format!(
                     "some replicas are being rebuilt, but not those of {node}, because {}",
                     explain(brake)
+                );
+                (text, remedy.by_hand.clone())
+            }
+            Some(Reason::DutyNotOn { mode, .. }) if loss.moving > 0 && loss.left_to_heal > 0 => {
+                let text = format!(
+                    "some replicas are being rebuilt, but not those of {}, because the autopilot's heal mode is \"{}\"",
+                    count(loss.left_to_heal, "partition"),
+                    mode.text()
                 );
                 (text, remedy.by_hand.clone())
             }
