@@ -13,6 +13,7 @@ use crate::ids::PartitionId;
 use crate::master;
 use crate::master::moves::DiskDecommission;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, DecommissionType, Key};
+use crate::plan::moves::drain::is_in_progress;
 use crate::state::Txn;
 use crate::view::disk::{
     DecommissionDiskInfo, DecommissionDisksResponse, DecommissionFailedDiskInfo,
@@ -540,7 +541,7 @@ pub async fn recommission(ctx: Ctx) -> Result<Reply, ApiError> {
             let node = txn.data_node_by_addr(addr).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
             if let Some(record) = txn.read::<DecommissionDisk>(&place.key()) {
                 let status = record.decommission_status;
-                if matches!(status, DecommissionStatus::MARKED | DecommissionStatus::RUNNING) {
+                if is_in_progress(status) {
                     let text = status.text();
                     return Err(ApiError::internal(format!("disk.decommissionStatus is {text}, can't do recommission")));
                 }

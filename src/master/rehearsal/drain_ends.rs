@@ -4,14 +4,14 @@ use super::forecast::{has_stalled, STEPS_MAX};
 use super::{Engine, Snapshot};
 use crate::model::DecommissionStatus as Status;
 use crate::plan::forecast::{DrainEnds, Drained};
-use crate::plan::moves::drain::meta;
+use crate::plan::moves::drain::{is_in_progress, meta};
 use crate::state::State;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Those that are running or queued.
 pub(crate) fn open_drains(state: &State) -> BTreeSet<Drained> {
-    let open = statuses(state).filter(|it| matches!(it.1, Status::MARKED | Status::RUNNING));
+    let open = statuses(state).filter(|it| is_in_progress(it.1));
     open.map(|it| it.0).collect()
 }
 

@@ -183,7 +183,9 @@ fn has_gaps(state: &State, began: u64) -> bool {
         && state.past_moves.values().all(|it| generation(it.ended) >= began)
 }
 
-fn is_in_progress(status: DecommissionStatus) -> bool {
+/// The drain is queued or running.
+#[doc(hidden)]
+pub fn is_in_progress(status: DecommissionStatus) -> bool {
     matches!(status, DecommissionStatus::MARKED | DecommissionStatus::RUNNING)
 }
 

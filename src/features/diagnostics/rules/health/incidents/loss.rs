@@ -4,9 +4,7 @@ use super::super::cases::{Case, Name};
 use super::super::volumes::is_in_use;
 use super::{agree, ctl, Context, Triage, NAMED_MAX};
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{
-    DecommissionStatus as Status, Duty, Move, PartitionKey, PartitionKind, Task, VolumeType,
-};
+use crate::model::{Duty, Move, PartitionKey, PartitionKind, Task, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::autopilot::{explain, record_of, Obstacle};
 use crate::plan::capability::MOVES;
@@ -14,7 +12,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::copies::unverified;
 use crate::plan::liveness::Liveness;
 use crate::plan::moves::allowed::stalls_pair;
-use crate::plan::moves::drain::meta;
+use crate::plan::moves::drain::{is_in_progress, meta};
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
 use crate::plan::partition::{is_lost, Partition, Trouble};
@@ -173,7 +171,7 @@ fn is_drained(state: &State, (kind, id): PartitionKey, nodes: &BTreeSet<&str>) -
         PartitionKind::Data => state.data_partitions.get(&id).is_some_and(|dp| {
             let hosts = dp.hosts.iter().filter(|it| nodes.contains(it.as_str()));
             hosts.flat_map(|it| state.decommission_disks_of(it)).any(|it| {
-                matches!(it.decommission_status, Status::MARKED | Status::RUNNING)
+                is_in_progress(it.decommission_status)
                     && dp.disk_on(&it.src_addr) == Some(&it.disk_path)
             })
         }),
