@@ -3,6 +3,7 @@
 
 use crate::world::probe::{Place, Point};
 use crate::world::HostId;
+use cfs_master::verifier;
 use serde::{Deserialize, Serialize};
 
 /// Directories and ports of a master as the simulation configures it.
@@ -134,8 +135,9 @@ impl Step {
     pub fn of(masters: &[HostId], host: HostId, point: Point, place: Place<'_>) -> Option<Self> {
         let master = masters.iter().position(|it| *it == host)?;
         let point = CrashPoint::of(point, place)?;
-        // Followers compare replicas too. A read is no task.
-        let sends_task = point == CrashPoint::BeforeTask && !matches!(place, Place::Reads(_));
+        // Followers compare replicas too. A read is no task, and a verifier only reads.
+        let reads = matches!(place, Place::Reads(_) | Place::Port(verifier::PORT_DEFAULT));
+        let sends_task = point == CrashPoint::BeforeTask && !reads;
         Some(Self { master, point, sends_task })
     }
 }
