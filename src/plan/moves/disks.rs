@@ -81,6 +81,15 @@ pub fn has_failed(state: &State, dp: &DataPartition) -> bool {
 
 /// The status of a disk's decommission, by the partitions that are left.
 pub fn standing(tally: &Tally, disk: &DecommissionDisk) -> DecommissionStatus {
+    status_with(tally, disk, disk.residual_decommission_dps.len())
+}
+
+/// Like [`standing`], if only `residual` of the failures in the disk's record count.
+pub(super) fn status_with(
+    tally: &Tally,
+    disk: &DecommissionDisk,
+    residual: usize,
+) -> DecommissionStatus {
     let status = disk.decommission_status;
     let counted = status == DecommissionStatus::RUNNING
         || (status == DecommissionStatus::FAIL && disk.decommission_dp_total >= 0);
@@ -88,8 +97,7 @@ pub fn standing(tally: &Tally, disk: &DecommissionDisk) -> DecommissionStatus {
         return status;
     }
     let count = tally.count(disk);
-    let (skipped, residual) =
-        (disk.ignore_decommission_dps.len(), disk.residual_decommission_dps.len());
+    let skipped = disk.ignore_decommission_dps.len();
     let (left, failed) = (count.left + residual + skipped, count.failed + residual);
     // Partitions that were skipped for another move are retried. v3.5.3 fails them.
     let failed = failed + skipped * usize::from(mutant!("a drain fails behind another move"));

@@ -32,7 +32,7 @@ impl Desk {
         let (mode, wait) =
             (*self.stream.pick(&["on", "on", "advise", "off"]), self.stream.range(1, 3));
         self.pilot(&format!("set?duty=heal&mode={mode}&wait={wait}m")).await?;
-        let (mut stopped, mut failed) = (Vec::new(), Vec::new());
+        let (mut stopped, mut failed) = (Vec::new(), None);
         self.has_lost_replicas = true;
         for _ in 0..*self.stream.pick(&[1, 1, 1, 2, 2, 3]) {
             self.fail_something(&mut stopped, &mut failed).await?;
@@ -48,7 +48,7 @@ impl Desk {
         stopped.iter().for_each(|addr| self.start(addr));
         self.pass(CHECKED_WITHIN).await?;
         self.moves_end().await?;
-        for (addr, _) in &failed {
+        if let Some(addr) = &failed {
             self.fleet().truth(addr);
             self.pass(REPORTED_WITHIN).await?;
             self.recommission(addr).await?;
@@ -59,7 +59,7 @@ impl Desk {
     async fn fail_something(
         &mut self,
         stopped: &mut Vec<String>,
-        failed: &mut Vec<(String, String)>,
+        failed: &mut Option<String>,
     ) -> Judged {
         let (data, meta) = (self.any_host(Kind::Data), self.any_host(Kind::Meta));
         let victims = match self.stream.below(12) {
@@ -69,13 +69,13 @@ impl Desk {
                 let all = self.fleet().addrs().into_iter();
                 all.filter(|it| self.fleet().zone_of(it) == data.zone).collect()
             }
-            6..9 if failed.is_empty()
+            6..9 if failed.is_none()
                 && !self.fleet().is_old(&data.addr)
                 && !stopped.contains(&data.addr) =>
             {
                 let disk = self.fleet().held(&data.addr).into_values().next().unwrap_or_default();
                 self.fleet().lose_disk(&data.addr, &disk);
-                failed.push((data.addr, disk));
+                *failed = Some(data.addr);
                 Vec::new()
             }
             9 => {
@@ -88,7 +88,7 @@ impl Desk {
                 Vec::new()
             }
         };
-        self.say(format!("stopping {victims:?}; failed disks: {failed:?}"));
+        self.say(format!("stopping {victims:?}; node with a failed disk: {failed:?}"));
         for addr in victims.into_iter().filter(|it| !stopped.contains(it)).collect::<Vec<_>>() {
             self.stop(&addr);
             stopped.push(addr);

@@ -9,7 +9,7 @@ use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
     IgnoredPartition, Key, Record,
 };
-use crate::moves::disks::{is_on, on_disk, skipped_on, standing, Tally};
+use crate::moves::disks::{is_on, on_disk, skipped_on, status_with, Tally};
 use crate::moves::fields;
 use crate::moves::mark::DecommissionRequest;
 use crate::state::{State, Txn};
@@ -64,10 +64,9 @@ pub fn next(state: &State, tally: &Tally, disk: &DecommissionDisk, wall_secs: i6
 /// The status that the record should have.
 pub fn status(state: &State, tally: &Tally, disk: &DecommissionDisk) -> DecommissionStatus {
     // A recorded failure counts only until something else has moved that replica.
-    let mut failed = disk.residual_decommission_dps.to_vec();
-    failed.retain(|it| is_on(state, disk, it.partition_id));
-    let current = DecommissionDisk { residual_decommission_dps: failed.into(), ..disk.clone() };
-    match standing(tally, &current) {
+    let recorded = disk.residual_decommission_dps.iter();
+    let failed = recorded.filter(|it| is_on(state, disk, it.partition_id)).count();
+    match status_with(tally, disk, failed) {
         DecommissionStatus::SUCCESS if disk.decommission_status != DecommissionStatus::SUCCESS => {
             ending(state, disk)
         }

@@ -61,6 +61,7 @@ impl Loss {
     ) -> Self {
         let (cluster, state) = (&cx.cluster, cx.cluster.state);
         let (mut loss, mut volumes) = (Self::default(), BTreeSet::new());
+        let drained_meta_nodes = &meta::goals(state) & nodes;
         let mut add = |key @ (kind, id): PartitionKey,
                        volume: VolumeId,
                        [hosts, wanted, lost]: [usize; 3]| {
@@ -94,8 +95,14 @@ impl Loss {
                     || (mv.task == Task::Add && !nodes.contains(mv.to.addr.as_str()))
             };
             loss.moving += usize::from(mv.is_some_and(|it| rebuilds(it) && !is_stalled(state, it)));
-            loss.left_to_heal +=
-                usize::from(!mv.is_some_and(|it| rebuilds(it)) && !is_drained(state, key, nodes));
+            let is_drained = || match kind {
+                PartitionKind::Data => is_on_drained_disk(state, id, nodes),
+                PartitionKind::Meta => state
+                    .meta_partitions
+                    .get(&id)
+                    .is_some_and(|mp| drained_meta_nodes.iter().any(|it| mp.has_host(it))),
+            };
+            loss.left_to_heal += usize::from(!mv.is_some_and(|it| rebuilds(it)) && !is_drained());
             let reported =
                 cluster.reports.data_partition(id).filter(|_| kind == PartitionKind::Data);
             loss.bytes = loss.bytes.saturating_add(reported.map_or(0, |it| it.used()));
@@ -165,20 +172,13 @@ impl Loss {
     }
 }
 
-/// A drain of one of these nodes is in progress where the partition has its replica.
-fn is_drained(state: &State, (kind, id): PartitionKey, nodes: &BTreeSet<&str>) -> bool {
-    match kind {
-        PartitionKind::Data => state.data_partitions.get(&id).is_some_and(|dp| {
-            let hosts = dp.hosts.iter().filter(|it| nodes.contains(it.as_str()));
-            hosts.flat_map(|it| state.decommission_disks_of(it)).any(|it| {
-                is_in_progress(it.decommission_status)
-                    && dp.disk_on(&it.src_addr) == Some(&it.disk_path)
-            })
-        }),
-        PartitionKind::Meta => state.meta_partitions.get(&id).is_some_and(|mp| {
-            meta::goals(state).iter().any(|it| nodes.contains(it) && mp.has_host(it))
-        }),
-    }
+/// The data partition has a replica on a disk of these nodes whose drain is in progress.
+fn is_on_drained_disk(state: &State, id: PartitionId, nodes: &BTreeSet<&str>) -> bool {
+    let Some(dp) = state.data_partitions.get(&id) else { return false };
+    let hosts = dp.hosts.iter().filter(|it| nodes.contains(it.as_str()));
+    hosts.flat_map(|it| state.decommission_disks_of(it)).any(|it| {
+        is_in_progress(it.decommission_status) && dp.disk_on(&it.src_addr) == Some(&it.disk_path)
+    })
 }
 
 /// A host that takes part in the copy is too old, or every other node is.
