@@ -114,25 +114,48 @@ fn a_node_gets_no_replica_while_a_deletion_is_in_flight() {
     });
 }
 
+/// One host reports a raft member that is no host. Returns that node, and a request to add another one.
+async fn dispute_member(it: &OnPartition) -> (String, String) {
+    let (fleet, id, state) = (it.cluster.fleet(), PartitionId(it.id), led(&it.cluster).await.1);
+    let dp = &state.data_partitions[&id];
+    let mut others = fleet.addrs().into_iter().filter(|addr| !dp.has_host(addr));
+    let (stray, target) = (others.next().unwrap(), others.next().unwrap());
+    let mut members = dp.peers.to_vec();
+    members.extend(state.peer(PartitionKind::Data, &stray));
+    it.report(&dp.hosts[1], it.id, "LocalPeers", json!(members));
+    it.pass(10).await;
+    (stray, format!("/dataReplica/add?id={id}&addr={target}"))
+}
+
+async fn assert_leftover(it: &OnPartition, addr: String) {
+    let (state, key) = (led(&it.cluster).await.1, (PartitionKind::Data, PartitionId(it.id), addr));
+    assert!(state.leftovers.contains_key(&key), "no leftover");
+}
+
 /// Only a leftover keeps the node from becoming a host, which the late request would expel.
 #[test]
 fn a_forced_removal_in_flight_has_a_leftover() {
     on_partition(AGED, |it| async move {
-        let (fleet, id, state) = (it.cluster.fleet(), PartitionId(it.id), led(&it.cluster).await.1);
-        let dp = &state.data_partitions[&id];
-        let mut others = fleet.addrs().into_iter().filter(|addr| !dp.has_host(addr));
-        let (stray, target) = (others.next().unwrap(), others.next().unwrap());
-        let mut members = dp.peers.to_vec();
-        members.extend(state.peer(PartitionKind::Data, &stray));
-        it.report(&dp.hosts[1], it.id, "LocalPeers", json!(members));
-        it.pass(10).await;
-        let add = format!("/dataReplica/add?id={id}&addr={target}");
+        let (stray, add) = dispute_member(&it).await;
         let judged = async {
             it.next_request(Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER).await;
-            let state = led(&it.cluster).await.1;
-            assert!(state.leftovers.contains_key(&(PartitionKind::Data, id, stray)), "no leftover");
+            assert_leftover(&it, stray).await;
         };
         futures::future::join(reply(&it.cluster, &it.env, &add), judged).await;
+    });
+}
+
+/// `recover` asks again as soon as an addition has failed.
+#[test]
+fn retried_additions_let_a_disputed_member_be_removed() {
+    on_partition(AGED, |it| async move {
+        let (stray, add) = dispute_member(&it).await;
+        let until = it.env.now() + SEC * 120;
+        while it.env.now() < until {
+            reply(&it.cluster, &it.env, &add).await;
+            it.pass(1).await;
+        }
+        assert_leftover(&it, stray).await;
     });
 }
 

@@ -34,6 +34,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("doubts of the leader before are forgotten", "a_member_that_the", "is no host"),
     ("a node hosts again before its old replica is settled", "a_node_gets", "joined again"),
     ("a move forces a future host out", "a_forced_removal", "no leftover"),
+    ("retried additions delay their own repair", "retried_additions", "no leftover"),
     ("a disk that is not known is listed", "a_replica_whose", "wrong disk"),
     ("a drain succeeds with replicas left", "a_drain", "a replica is left"),
     ("clients refresh from an overloaded leader", "appends_resume", "before clients know"),

@@ -81,11 +81,10 @@ pub fn forgotten_members(
     cluster: &Cluster<'_>,
     ids: impl Iterator<Item = PartitionId>,
 ) -> Vec<(PartitionId, String)> {
-    let at_rest = ids
-        .filter_map(|id| cluster.state.data_partitions.get(&id))
-        .filter(|dp| !dp.is_discard && !changes_members(cluster.state, dp.partition_id));
-    at_rest
+    ids.filter_map(|id| cluster.state.data_partitions.get(&id))
+        .filter(|dp| !dp.is_discard)
         .filter_map(|dp| Some((dp.partition_id, allowed::forgotten_member(cluster, dp)?)))
+        .filter(|(id, addr)| allowed::may_expel(cluster.state, *id, addr))
         .filter(|(id, addr)| {
             !cluster.state.leftovers.contains_key(&(PartitionKind::Data, *id, addr.clone()))
         })
@@ -189,7 +188,7 @@ async fn repair_one(
         .commit(ACTOR, |state, txn| {
             let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
             let is_busy = match repair {
-                Repair::Expel(_) => changes_members(state, id),
+                Repair::Expel(addr) => !allowed::may_expel(state, id, addr),
                 _ => is_moving(state, id),
             };
             if is_busy {

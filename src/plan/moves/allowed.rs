@@ -10,15 +10,18 @@ use crate::copies::is_complete;
 use crate::data_partition::{leader, life, live_hosts};
 use crate::eligibility::{Chooser, NewReplica, Site, LEFTOVER, MEDIUM, MIXED_RELEASES, RELEASE};
 use crate::fence::{self, Fence};
+use crate::ids::PartitionId;
 use crate::life::Life;
 use crate::liveness::Liveness;
 use crate::model::{
     DataPartition, InternedList, Move, PartitionKey, PartitionKind, PartitionStatus, PastMove,
+    Phase,
 };
 use crate::mutants::mutant;
 pub use crate::partition::has_unheard_hosts;
 use crate::partition::{count_hosts, counts_since, members, spread, Partition};
 use crate::quorum::Quorum;
+use crate::state::State;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{errors, no_node, ApiError};
 use std::time::Duration;
@@ -180,7 +183,10 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
     // Reports from the end of a move do not count: the replicas report its last change one by one.
     // The same holds for a move that has removed its target in order to restart at once.
     let restarted = current.filter(|it| it.transfer.skips_priming || Fence::of(it).is_bypassed);
-    let changed = restarted.map(|it| it.since).or(past.last().map(|it| it.ended));
+    let changed = |addr: &str| {
+        let last = past.iter().rfind(|it| !joins_another(&it.last, addr));
+        restarted.map(|it| it.since).or(last.map(|it| it.ended))
+    };
     let is_counted = |addr: &str, changed: Option<i64>| {
         live_hosts(cluster, dp).into_iter().any(|host| {
             let heard = dp.replica(cluster.reports, host).map(|it| cluster.wall_of(it.heard_at()));
@@ -197,11 +203,26 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
         restored_at.is_none_or(|restored| restored < *at)
             && !dp.has_host(addr)
             && cluster.state.data_node_by_addr(addr).is_some()
-            && is_counted(addr, changed.max(Some(*at)))
+            && is_counted(addr, changed(addr).max(Some(*at)))
     };
     disputed
-        .filter(|addr| is_counted(addr, changed))
+        .filter(|addr| is_counted(addr, changed(addr)))
         .or_else(|| Some(removed_by(&past, current).into_iter().find(is_missed)?.0))
+}
+
+/// No move is in the way of removing this raft member, which is no host.
+#[doc(hidden)]
+pub fn may_expel(state: &State, id: PartitionId, addr: &str) -> bool {
+    let mv = state.moves.get(&(PartitionKind::Data, id));
+    mv.is_none_or(|mv| mv.phase == Phase::Waiting || joins_another(mv, addr))
+}
+
+/// The move has not got past joining, and never concerned this node. If the node is a disputed member, such a move
+/// waits for its removal. So it must not delay that removal, however often it is requested again.
+fn joins_another(mv: &Move, addr: &str) -> bool {
+    let concerns =
+        mv.from == addr || mv.to.addr == addr || mv.attempts.iter().any(|it| it.to == addr);
+    mv.phase == Phase::Joining && !concerns && !mutant!("retried additions delay their own repair")
 }
 
 /// The nodes that these moves may have removed from their raft group, each with the latest time of that. The replicas
@@ -574,6 +595,35 @@ mod tests {
                 ..Default::default()
             });
             assert_eq!(forgotten_member(&world.view(), &dp), forgotten, "{ended_before} s");
+        }
+    }
+
+    proptest::proptest! {
+        /// Each addition is `(target, seconds since its end)`. Node 4 is the disputed member.
+        #[test]
+        fn only_additions_of_a_disputed_member_itself_delay_its_removal(
+            ended in proptest::collection::vec((4..=5_u64, 0..60_i64), 0..5),
+            joining in proptest::option::of(4..=5_u64),
+        ) {
+            let (mut world, dp) = told([&[1, 2, 3], &[1, 2, 3], &[1, 2, 3, 4]]);
+            let (kind, partition) = (PartitionKind::Data, dp.partition_id);
+            let adding = |node| {
+                let to = Peer { addr: data_addr(1, node), ..Peer::default() };
+                Move { kind, partition, to, phase: Phase::Joining, ..Move::default() }
+            };
+            let mut ended = ended;
+            ended.sort_by_key(|(_, secs)| -secs);
+            for (number, (node, secs)) in (1..).zip(&ended) {
+                let (ended, last) = (world.wall() - secs, adding(*node));
+                world.put(PastMove { number, kind, partition, ended, last, ..Default::default() });
+            }
+            if let Some(node) = joining {
+                world.put(adding(node));
+            }
+            let found = forgotten_member(&world.view(), &dp);
+            let is_removed = found.is_some_and(|it| may_expel(&world.state, partition, &it));
+            let is_recent = ended.iter().any(|(node, secs)| *node == 4 && *secs <= 30);
+            assert_eq!(is_removed, joining != Some(4) && !is_recent);
         }
     }
 
