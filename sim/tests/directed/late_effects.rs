@@ -145,7 +145,7 @@ fn a_forced_removal_in_flight_has_a_leftover() {
     });
 }
 
-/// `recover` asks again as soon as an addition has failed.
+/// Like `recover`, the caller asks again as soon as an addition has failed.
 #[test]
 fn retried_additions_let_a_disputed_member_be_removed() {
     on_partition(AGED, |it| async move {
@@ -153,6 +153,9 @@ fn retried_additions_let_a_disputed_member_be_removed() {
         let until = it.env.now() + SEC * 120;
         while it.env.now() < until {
             reply(&it.cluster, &it.env, &add).await;
+            if led(&it.cluster).await.1.moves.is_empty() {
+                it.ask(&format!("/dataPartition/resetDecommissionStatus?id={}", it.id)).await;
+            }
             it.pass(1).await;
         }
         assert_leftover(&it, stray).await;
