@@ -415,7 +415,11 @@ impl Injector {
                 lasts,
             ),
             Fault::DiskFull { .. } => world.disk(host).set_full(true),
-            Fault::DiskHangs { .. } => world.disk(host).hang(world.now() + lasts),
+            Fault::DiskHangs { .. } => {
+                // A write in flight still waits for the end of an earlier, longer hang.
+                let disk = world.disk(host);
+                disk.hang(world.now() + lasts.max(disk.hangs_for()))
+            }
             Fault::Panic { task, .. } => {
                 world.strike(host, Some(TASKS[task as usize % TASKS.len()]))
             }
