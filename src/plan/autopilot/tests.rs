@@ -76,6 +76,12 @@ impl Lab {
         });
     }
 
+    /// Marks a partition as read-only.
+    fn close(&mut self, id: u64) {
+        let dp = DataPartition::clone(&self.world.state.data_partitions[&PartitionId(id)]);
+        self.world.put(DataPartition { rd_only: true, ..dp });
+    }
+
     fn set(&mut self, edit: impl FnOnce(&mut Autopilot)) {
         let mut record = Autopilot::clone(&record_of(&self.world.state));
         edit(&mut record);
@@ -119,8 +125,11 @@ impl Lab {
     }
 
     fn round(&mut self) -> Decision {
-        self.world.pass(30);
-        self.hear();
+        // A node that is silent for a whole round would count as having returned.
+        for _ in 0..2 {
+            self.world.pass(15);
+            self.hear();
+        }
         let probed =
             self.pilot.to_probe(&self.world.view()).into_iter().map(|it| (it, false)).collect();
         let mut decision =

@@ -3,7 +3,7 @@
 use super::{node, partition, racked};
 use crate::autopilot::Kept;
 use crate::limits::DATA_PARTITION_SIZE_DEFAULT;
-use crate::model::{Autopilot, DataPartition};
+use crate::model::{Autopilot, DataPartition, Duty};
 use crate::wire::report::DataPartitionReport;
 use crate::world::choices::for_all;
 use crate::world::{data_report, World};
@@ -91,4 +91,17 @@ fn a_restart_holds_up_only_the_move_of_the_last_partition_beside_it() {
         let begins = Budgets::of(&world.view()).check(&world.view(), &all[0]).is_ok();
         assert_eq!(begins, restarting == 2, "the other is full: {is_other_full}");
     });
+}
+
+#[test]
+fn only_a_repair_or_an_order_moves_the_only_writable_partition() {
+    use Duty::*;
+    let (mut world, volume) = racked(&[0; 3], 0);
+    let dp = partition(&world, &volume, 1, &[0, 1, 2]);
+    world.put(dp.clone());
+    hear(&mut world, &dp, None, false);
+    let cluster = world.view();
+    let duties = [Heal, Replicas, Space, Placement, Balance].into_iter();
+    let allowed = duties.filter(|it| Budgets::of(&cluster).allows(&cluster, *it, &dp));
+    assert_eq!(Vec::from_iter(allowed), [Heal, Replicas]);
 }

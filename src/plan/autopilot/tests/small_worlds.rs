@@ -1,5 +1,6 @@
 //! Brakes and budgets, against what has really happened to the nodes.
 
+mod last_partition;
 mod leaders;
 mod levelling;
 

@@ -148,6 +148,7 @@ fn memory_is_levelled_exactly_while_nothing_else_controls_meta_moves() {
 fn balance_rests_a_day_after_any_move_and_undoes_none_of_its_own_for_two_weeks() {
     for_all(|choose| {
         let mut lab = Lab::with(4, 1, Duty::Balance);
+        lab.close(1);
         lab.fill(&[[300, 300]; 3]);
         let duty = choose.one([None, Some(Duty::Heal), Some(Duty::Balance)]);
         let ending = choose.one([Ending::Done, Ending::Failed]);
