@@ -50,20 +50,6 @@ pub fn is_open(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
     !dp.rd_only && has_free_space(cluster, dp.partition_id) && has_main_class(cluster, dp)
 }
 
-/// Clients write to the partition, and every other one of its volume is full or read-only.
-pub(crate) fn is_only_open(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
-    let state = cluster.state;
-    let mut all = state.data_partitions_of_volume(dp.vol_id).rev();
-    volume_writing_to(cluster, dp).is_some()
-        && !all.any(|it| it.partition_id != dp.partition_id && is_open(cluster, it))
-}
-
-/// The partition's volume, if its clients can write to the partition.
-fn volume_writing_to<'a>(cluster: &Cluster<'a>, dp: &DataPartition) -> Option<&'a Volume> {
-    let volume = cluster.state.volumes.get(&dp.vol_id).filter(|_| is_open(cluster, dp))?;
-    takes_new_data(cluster, dp, &Facts::of(cluster, volume)).then_some(volume)
-}
-
 /// A host is about to restart, or not all clients know that it is back.
 fn is_in_restart(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
     cluster.reports.withdrawals.has_host_of(dp)
@@ -217,14 +203,34 @@ impl Budgets {
         });
         leaves_half(others, cluster.state.data_partition_count_of(dp.vol_id))
             && self.check(cluster, dp).is_ok()
-            && (matches!(duty, Duty::Heal | Duty::Replicas) || !self.is_last_usable(cluster, dp))
+            && !self.spares(cluster, duty, dp)
     }
 
-    /// Clients write to the partition, and can use no other now. Only a repair or an operator's order may move it.
-    fn is_last_usable(&self, cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
-        let is_other = |it: &DataPartition| it.partition_id != dp.partition_id;
-        volume_writing_to(cluster, dp)
-            .is_some_and(|it| !matches!(self.outlook(cluster, it, is_other), Outlook::Now(_)))
+    /// The duty can wait, and clients can now write only to this partition of their volume.
+    pub(crate) fn spares(&self, cluster: &Cluster<'_>, duty: Duty, dp: &DataPartition) -> bool {
+        !matches!(duty, Duty::Heal | Duty::Replicas)
+            && self.outlook_without(cluster, dp).is_some_and(|it| !matches!(it, Outlook::Now(_)))
+    }
+
+    /// Clients can write only to this partition, also after their next refresh and after the moves in flight.
+    pub(crate) fn is_only_writable(&self, cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
+        let disturbed = self.volumes.get(&dp.vol_id).into_iter().flat_map(|it| &it.partitions);
+        let others = disturbed.filter(|id| **id != dp.partition_id);
+        let mut others = others.filter_map(|id| cluster.state.data_partitions.get(id));
+        matches!(self.outlook_without(cluster, dp), Some(Outlook::Nowhere))
+            && !others.any(|it| is_open(cluster, it))
+    }
+
+    /// Where clients can write while this partition moves. `None`: they do not write to it.
+    fn outlook_without<'a>(
+        &self,
+        cluster: &Cluster<'a>,
+        dp: &DataPartition,
+    ) -> Option<Outlook<'a>> {
+        let volume = cluster.state.volumes.get(&dp.vol_id).filter(|_| is_open(cluster, dp))?;
+        let stays = |it: &DataPartition| it.partition_id != dp.partition_id && is_open(cluster, it);
+        takes_new_data(cluster, dp, &Facts::of(cluster, volume))
+            .then(|| self.outlook(cluster, volume, stays))
     }
 
     /// Where all clients of the volume can write, among the partitions that `stay`.

@@ -14,7 +14,6 @@ use crate::moves::gate::is_kept;
 use crate::moves::meta::allowed::is_time;
 use crate::mutants::mutant;
 use crate::partition::may_be_loading;
-use crate::writes::is_only_open;
 
 use std::time::Duration;
 
@@ -132,19 +131,13 @@ impl Planner<'_> {
         })
     }
 
-    fn is_only_open(&self, part: &Part<'_>) -> bool {
-        let (cluster, (kind, id)) = (&self.layout.cluster, part.key);
-        let dp = cluster.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
-        dp.is_some_and(|it| is_only_open(cluster, it))
-    }
-
     /// The replicas of which one may leave.
     fn leaving(&self, part: &Part<'_>, entry: &Entry) -> Result<Vec<Option<Replica>>, Obstacle> {
         let Some(faulty) = self.layout.faulty(part) else {
             return match entry.cause {
                 Cause::MoreReplicas if part.may_change_count() => Ok(vec![None]),
                 Cause::TooFewReplicas if part.may_grow && part.works() => Ok(vec![None]),
-                _ if part.may_move() && self.is_only_open(part) => Err(Obstacle::SingleReplica),
+                _ if part.may_move() && self.is_only_writable(part) => Err(Obstacle::SingleReplica),
                 _ if part.may_move() => Ok(part.replicas.iter().copied().map(Some).collect()),
                 _ if part.is_whole() && part.count == 1 => Err(Obstacle::SingleReplica),
                 _ => Err(Obstacle::NotWhole),

@@ -246,6 +246,7 @@ impl<'a> Planner<'a> {
                 || !part.is_plain
                 || place(false).is_none()
                 || self.history.backs_off(part.key, duty)
+                || self.is_only_writable(&part)
             {
                 continue;
             }

@@ -298,6 +298,13 @@ impl<'a> Planner<'a> {
         })
     }
 
+    /// Its turn will not come, because its volume's clients have no other partition to write to.
+    pub fn is_only_writable(&self, part: &Part<'_>) -> bool {
+        let (cluster, (kind, id)) = (&self.layout.cluster, part.key);
+        let dp = cluster.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
+        dp.is_some_and(|it| self.budgets.is_only_writable(cluster, it))
+    }
+
     /// A node or disk stays within the duty's limit with a replica of the partition.
     pub fn has_room(&self, duty: Duty, part: &Part<'_>, load: &Load) -> bool {
         let (limit, reserve) = fill_limit(&self.layout.cluster, part.key.0, duty);

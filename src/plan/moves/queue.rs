@@ -12,7 +12,7 @@ use crate::autopilot::{Cause, Drains, Refusal};
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
 use crate::local_clients;
-use crate::model::{DataPartition, DecommissionType, Move, PartitionKind, Phase, Task};
+use crate::model::{DataPartition, DecommissionType, Ending, Move, PartitionKind, Phase, Task};
 use crate::writes::{leaves_half, Budgets};
 
 use crate::eligibility::{Chooser, NewReplica, Site};
@@ -95,7 +95,11 @@ impl Loads {
         if !leaves_half(repaired, all) {
             return Err(Reason::VolumeLimit { repaired, all });
         }
-        self.budgets.get_or_insert_with(|| Budgets::of(cluster)).check(cluster, dp)
+        self.budgets(cluster).check(cluster, dp)
+    }
+
+    fn budgets(&mut self, cluster: &Cluster<'_>) -> &Budgets {
+        self.budgets.get_or_insert_with(|| Budgets::of(cluster))
     }
 
     /// The replica may have overwrites that all others lost with their power, and a scrub can still find
@@ -182,6 +186,12 @@ pub fn admit(
     }
     source_is_free(cluster, loads, &first, &disk)?;
     loads.leaves_enough(cluster, dp)?;
+    // The other partitions may have filled up since the duty planned this move.
+    let duty = mv.duty.filter(|_| dp.has_host(&mv.from));
+    if duty.is_some_and(|it| loads.budgets(cluster).spares(cluster, it, dp)) {
+        let why = Some(ApiError::internal("clients have no other partition to write to"));
+        return Ok(MoveChange::Finish { ending: Ending::Cancelled, why, confirmed: false });
+    }
     let incoming = loads.incoming.get_or_insert_with(|| Incoming::of(cluster, None));
     let zone =
         |addr: &str| cluster.state.data_node_by_addr(addr).map(|it| it.effective_zone_name());
@@ -254,11 +264,7 @@ pub fn admit(
     loads.budgets.iter_mut().for_each(|it| it.take(dp.vol_id, id));
     loads.incoming.iter_mut().for_each(|incoming| incoming.add(&to, None, size_of(cluster, id)));
     // The move keeps its share of the limits while it waits for them.
-    local_clients::have_left(
-        cluster,
-        loads.budgets.get_or_insert_with(|| Budgets::of(cluster)),
-        dp,
-    )?;
+    local_clients::have_left(cluster, loads.budgets(cluster), dp)?;
     Ok(MoveChange::Begin { to: node.peer(), repaired_from: (first, disk), old_first })
 }
 

@@ -3,7 +3,10 @@
 use super::{node, partition, racked};
 use crate::autopilot::Kept;
 use crate::limits::DATA_PARTITION_SIZE_DEFAULT;
-use crate::model::{Autopilot, DataPartition, Duty};
+use crate::model::{Autopilot, DataPartition, Duty, Ending, Move, ReplicaDisk};
+use crate::moves::queue::{self, Loads, Start};
+use crate::moves::MoveChange;
+use crate::placement::Selectors;
 use crate::wire::report::DataPartitionReport;
 use crate::world::choices::for_all;
 use crate::world::{data_report, World};
@@ -94,14 +97,36 @@ fn a_restart_holds_up_only_the_move_of_the_last_partition_beside_it() {
 }
 
 #[test]
-fn only_a_repair_or_an_order_moves_the_only_writable_partition() {
+fn a_queued_move_of_the_only_writable_partition_begins_only_as_a_repair_or_an_order() {
     use Duty::*;
-    let (mut world, volume) = racked(&[0; 3], 0);
-    let dp = partition(&world, &volume, 1, &[0, 1, 2]);
-    world.put(dp.clone());
-    hear(&mut world, &dp, None, false);
-    let cluster = world.view();
-    let duties = [Heal, Replicas, Space, Placement, Balance].into_iter();
-    let allowed = duties.filter(|it| Budgets::of(&cluster).allows(&cluster, *it, &dp));
-    assert_eq!(Vec::from_iter(allowed), [Heal, Replicas]);
+    for_all(|choose| {
+        let (mut world, volume) = racked(&[0; 6], 0);
+        let [dp, other] =
+            [(1, [0, 1, 2]), (2, [3, 4, 5])].map(|(id, on)| partition(&world, &volume, id, &on));
+        let replicas = dp.hosts.iter().map(|it| ReplicaDisk::new(it, "/disk1")).collect();
+        let dp = DataPartition { replicas, ..dp };
+        [&dp, &other].into_iter().for_each(|it| world.put(it.clone()));
+        let is_only = choose.flag();
+        hear(&mut world, &dp, None, false);
+        hear(&mut world, &other, None, is_only);
+        let duty = choose.one([
+            None,
+            Some(Heal),
+            Some(Replicas),
+            Some(Space),
+            Some(Placement),
+            Some(Balance),
+        ]);
+        let mv = Move { duty, from: node(0), partition: dp.partition_id, ..Move::default() };
+        let (mut selectors, mut loads) = (Selectors::default(), Loads::of(&world.state));
+        let start = queue::start(&world.view(), &mut selectors, &mut loads, &dp, &mv, &mut || 0);
+        match start {
+            Start::Change(change)
+                if is_only && matches!(duty, Some(Space | Placement | Balance)) =>
+            {
+                assert!(matches!(change, MoveChange::Finish { ending: Ending::Cancelled, .. }));
+            }
+            start => assert!(matches!(start, Start::Change(MoveChange::Begin { .. })), "{start:?}"),
+        }
+    });
 }
