@@ -4,6 +4,7 @@
 use super::desk::Desk;
 use super::Judged;
 use cfs_master::ids::PartitionId;
+use cfs_master::model::PartitionKind;
 use serde_json::Value;
 
 /// The leader rebuilds a changed view within this time.
@@ -33,7 +34,13 @@ impl Desk {
     }
 
     pub(super) async fn stop_leaves_a_quorum(&mut self, id: u64, addr: &str) -> Judged {
+        let key = (PartitionKind::Data, PartitionId(id));
+        let before = self.state().moves.get(&key).cloned();
         let verdict = self.order(&format!("/okToStop?addr={addr}&format=json")).await?;
+        // The verdict may be about other hosts: a move that restarts removes its target and adds it again.
+        if self.state().moves.get(&key) != before.as_ref() {
+            return Ok(());
+        }
         let hosts = self.state().data_partitions[&PartitionId(id)].hosts.to_vec();
         let left = hosts.iter().filter(|it| *it != addr && !self.lacks_data(it, id)).count();
         self.expect(
