@@ -363,6 +363,8 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
     let on = super::data_partition::word(&p, "parseSetNodeRdOnlyParam", "rdOnly")?;
     let unknown =
         |kind: &str| ApiError::param(format!("[setNodeRdOnly] {kind} node {addr} is not exist"));
+    let was_on =
+        kind == DATA && ctx.master.state().data_node_by_addr(addr).is_some_and(|it| it.rd_only);
     ctx.master
         .commit(ctx.route.path, |_, txn| {
             if kind == DATA {
@@ -379,6 +381,9 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
         })
         .await?;
     ctx.master.live().reports.withdrawals.note_mark(ctx.master.env.now().0);
+    if was_on && !on {
+        ctx.master.live().reports.offer_again(addr, ctx.master.env.now().0);
+    }
     Ok(Reply::text(format!("[setNodeRdOnlyHandler] set node {addr} to rdOnly({on}) success")))
 }
 

@@ -526,8 +526,11 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
             unknown_text(id)
         ))
     };
-    known(&ctx, id).map_err(|_| unknown())?;
+    let was_on = known(&ctx, id).map_err(|_| unknown())?.rd_only;
     ctx.master.live().reports.withdrawals.note_mark(ctx.master.env.now().0);
+    if was_on && !on {
+        ctx.master.live().reports.offer_partition_again(id, ctx.master.env.now().0);
+    }
     change(&ctx, id, |dp| dp.rd_only = on).await.map_err(|why| {
         if why.code == errors::DATA_PARTITION_NOT_EXISTS.code {
             unknown()

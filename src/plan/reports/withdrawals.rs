@@ -103,7 +103,7 @@ impl Reports {
         }
         for (id, _) in partitions.iter().filter(|(_, it)| it.until <= now) {
             self.withdrawals.partitions.remove(id);
-            self.arrivals.created(*id, now);
+            self.offer_partition_again(*id, now);
             volumes.extend(state.data_partitions.get(id).map(|it| it.vol_id));
         }
         volumes
@@ -113,5 +113,11 @@ impl Reports {
     #[doc(hidden)]
     pub fn offer_again(&mut self, addr: &str, now: Duration) {
         self.arrivals.returned(addr, now, self.arrivals.is_loading(addr));
+    }
+
+    /// Clients are no longer steered away from this partition.
+    #[doc(hidden)]
+    pub fn offer_partition_again(&mut self, id: PartitionId, now: Duration) {
+        self.arrivals.created(id, now);
     }
 }
