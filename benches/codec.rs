@@ -12,7 +12,7 @@ use cfs_master::wire::peer::Peer;
 use cfs_master::wire::report::{DataNodeHeartbeatResponse, DataPartitionReport, Incoming};
 use cfs_master::wire::request::HeartBeatRequest;
 use cfs_master::wire::task::{AdminTask, Subject};
-use criterion::{criterion_group, criterion_main, Criterion, Throughput};
+use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use std::hint::black_box;
 
 const REPORTS: usize = 1_000;

@@ -1,6 +1,6 @@
 //! The CPU time of a leader's lasting work with 100,000 data partitions: the least of several runs.
 
-use rustix::time::{clock_gettime, ClockId};
+use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 
 /// As in the master.

@@ -9,13 +9,13 @@ mod cpu;
 #[path = "../tests/support/masters.rs"]
 mod masters;
 
-use cfs_master::env::tokio::production;
 use cfs_master::env::Env;
+use cfs_master::env::tokio::production;
 use cfs_sim::http;
 use cfs_sim::nodes::{Fleet, FleetOptions, Shape};
 use cpu::CpuMeter;
 use masters::Masters;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

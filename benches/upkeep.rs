@@ -8,9 +8,9 @@ use cfs_master::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, MediaType, Record, ReplicaDisk,
     StorageClass, Volume,
 };
-use cfs_master::plan::moves::disks::{is_empty, leavers, Tally};
+use cfs_master::plan::moves::disks::{Tally, is_empty, leavers};
 use cfs_master::state::State;
-use criterion::{criterion_group, criterion_main, Criterion};
+use criterion::{Criterion, criterion_group, criterion_main};
 use std::collections::BTreeMap;
 use std::hint::black_box;
 

@@ -532,7 +532,7 @@ fn peers(r: &Reader<'_>) -> Result<BTreeMap<MasterId, String>, ConfigError> {
         let host = match host.trim_matches(['[', ']']).parse::<Ipv6Addr>() {
             Ok(ip) => format!("[{ip}]"),
             Err(_) if host.is_empty() || host.contains([':', '/', ' ']) => {
-                return Err(wrong("it must have an IP address or host name between id and port"))
+                return Err(wrong("it must have an IP address or host name between id and port"));
             }
             Err(_) => host.to_owned(),
         };
@@ -595,7 +595,7 @@ fn service_key(r: &Reader<'_>) -> Result<ServiceKey, ConfigError> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
-    use serde_json::{json, Value};
+    use serde_json::{Value, json};
 
     fn minimal() -> Value {
         json!({
@@ -736,8 +736,9 @@ mod tests {
             ("{\n\"id\": 1 # one\n}", "#"),
             ("{\n/* one */ \"id\": 1}", "/*"),
         ] {
-            let wanted =
-                format!("m.json: expected one JSON object: JSON does not allow comments: on line 2, remove the comment that begins with {begin}");
+            let wanted = format!(
+                "m.json: expected one JSON object: JSON does not allow comments: on line 2, remove the comment that begins with {begin}"
+            );
             assert_eq!(why(text), wanted);
         }
         assert!(why("{\"id\": 1,\n}").ends_with("trailing comma at line 2 column 1"));
@@ -750,22 +751,70 @@ mod tests {
                 json!({"listen": null, "port": 80}),
                 "m.json: key \"listen\": expected a port; it is missing or empty. The key \"port\" was renamed to \"listen\"",
             ),
-            (json!({"ip": "10.0.0"}), "m.json: key \"ip\": expected an IP address or a host name, found \"10.0.0\""),
-            (json!({"walDir": null}), "m.json: key \"walDir\": expected the directory of the raft log; it is missing or empty"),
-            (json!({"id": "x"}), "m.json: key \"id\": expected this master's numeric id, found \"x\""),
-            (json!({"id": "3"}), "m.json: key \"peers\": expected an entry for this master's own id 3"),
-            (json!({"listen": ":17010"}), "m.json: key \"listen\": expected a port from 0 to 65535, found \":17010\""),
-            (json!({"nodeSetCap": "many"}), "m.json: key \"nodeSetCap\": expected an integer, found \"many\""),
-            (json!({"volDeletionDentryThreshold": -1}), "m.json: key \"volDeletionDentryThreshold\": expected 0 or more, found -1"),
-            (json!({"legacyDataMediaType": 3}), "m.json: key \"legacyDataMediaType\": expected 0, 1 (SSD) or 2 (HDD), found 3"),
-            (json!({"masterServiceKey": "*"}), "m.json: key \"masterServiceKey\": expected base64 text"),
-            (json!({"tlsListen": 443}), "m.json: key \"tlsCert\": expected this master's certificate file, because other TLS options are set"),
-            (json!({"tlsCert": "c"}), "m.json: key \"tlsKey\": expected the private key file for tlsCert"),
-            (json!({"tlsOnly": true, "peers": "1:a:1,2:b:1"}), "m.json: key \"tlsMasters\": expected on or only, because with tlsOnly followers need TLS to reach the leader"),
-            (json!({"tlsMasters": "yes"}), "m.json: key \"tlsMasters\": expected off, on or only, found \"yes\""),
-            (json!({"tlsMasters": "on"}), "m.json: key \"tlsCa\": expected a CA certificate (PEM) for verifying the other masters"),
-            (json!({"peers": "1:a:1,1:b:2"}), "m.json: key \"peers\": expected unique ids, found 1 twice"),
-            (json!({"role": "datanode"}), "m.json: key \"role\": expected \"master\", found \"datanode\""),
+            (
+                json!({"ip": "10.0.0"}),
+                "m.json: key \"ip\": expected an IP address or a host name, found \"10.0.0\"",
+            ),
+            (
+                json!({"walDir": null}),
+                "m.json: key \"walDir\": expected the directory of the raft log; it is missing or empty",
+            ),
+            (
+                json!({"id": "x"}),
+                "m.json: key \"id\": expected this master's numeric id, found \"x\"",
+            ),
+            (
+                json!({"id": "3"}),
+                "m.json: key \"peers\": expected an entry for this master's own id 3",
+            ),
+            (
+                json!({"listen": ":17010"}),
+                "m.json: key \"listen\": expected a port from 0 to 65535, found \":17010\"",
+            ),
+            (
+                json!({"nodeSetCap": "many"}),
+                "m.json: key \"nodeSetCap\": expected an integer, found \"many\"",
+            ),
+            (
+                json!({"volDeletionDentryThreshold": -1}),
+                "m.json: key \"volDeletionDentryThreshold\": expected 0 or more, found -1",
+            ),
+            (
+                json!({"legacyDataMediaType": 3}),
+                "m.json: key \"legacyDataMediaType\": expected 0, 1 (SSD) or 2 (HDD), found 3",
+            ),
+            (
+                json!({"masterServiceKey": "*"}),
+                "m.json: key \"masterServiceKey\": expected base64 text",
+            ),
+            (
+                json!({"tlsListen": 443}),
+                "m.json: key \"tlsCert\": expected this master's certificate file, because other TLS options are set",
+            ),
+            (
+                json!({"tlsCert": "c"}),
+                "m.json: key \"tlsKey\": expected the private key file for tlsCert",
+            ),
+            (
+                json!({"tlsOnly": true, "peers": "1:a:1,2:b:1"}),
+                "m.json: key \"tlsMasters\": expected on or only, because with tlsOnly followers need TLS to reach the leader",
+            ),
+            (
+                json!({"tlsMasters": "yes"}),
+                "m.json: key \"tlsMasters\": expected off, on or only, found \"yes\"",
+            ),
+            (
+                json!({"tlsMasters": "on"}),
+                "m.json: key \"tlsCa\": expected a CA certificate (PEM) for verifying the other masters",
+            ),
+            (
+                json!({"peers": "1:a:1,1:b:2"}),
+                "m.json: key \"peers\": expected unique ids, found 1 twice",
+            ),
+            (
+                json!({"role": "datanode"}),
+                "m.json: key \"role\": expected \"master\", found \"datanode\"",
+            ),
         ] {
             assert_eq!(parse(changes).unwrap_err().to_string(), text);
         }

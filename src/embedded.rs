@@ -3,9 +3,9 @@
 use crate::api::{service::Service, table};
 use crate::config::Config;
 use crate::env::{BoxFuture, Env};
-use crate::master::{heartbeat, Master};
+use crate::master::{Master, heartbeat};
 use crate::start;
-use axum::body::{to_bytes, Body};
+use axum::body::{Body, to_bytes};
 use bytes::Bytes;
 use http::Request;
 use std::sync::Arc;

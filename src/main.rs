@@ -5,7 +5,7 @@
 mod cli;
 
 use cfs_master::config::Config;
-use cfs_master::observe::{log, process, ALWAYS, BUILD};
+use cfs_master::observe::{ALWAYS, BUILD, log, process};
 use cfs_master::{env, start};
 use clap::{CommandFactory, Parser};
 use cli::config_file::{self, read_text};
@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 use time::UtcOffset;
-use tokio::signal::unix::{signal, SignalKind};
+use tokio::signal::unix::{SignalKind, signal};
 
 /// Records and reports are millions of small allocations, which jemalloc serves faster and with
 /// less memory than glibc.
@@ -235,7 +235,9 @@ fn check_config(file: &Path, file_only: bool) -> ExitCode {
         return ExitCode::FAILURE;
     }
     match file_only {
-        true => println!("{name}: the file is valid; its certificates, directories and addresses were not checked"),
+        true => println!(
+            "{name}: the file is valid; its certificates, directories and addresses were not checked"
+        ),
         false => println!("{name}: the configuration is valid on this machine"),
     }
     ExitCode::SUCCESS

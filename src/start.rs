@@ -7,8 +7,8 @@ use crate::env::disks::Disks;
 use crate::env::vital::Vital;
 use crate::env::{Env, StoreError, TaskHandle, Whom};
 use crate::limits;
-use crate::master::machine::{Machine, MachineError};
 use crate::master::Master;
+use crate::master::machine::{Machine, MachineError};
 use crate::mutants::mutant;
 use crate::observe::ALWAYS;
 use crate::raft;
@@ -164,7 +164,7 @@ async fn put_together(env: Env, config: Config) -> Result<Running, StartError> {
 #[cfg(any(feature = "production", feature = "simulation"))]
 pub fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
     use crate::config::TlsOfMasters;
-    use crate::env::tls::{check_host, secure_for, Accepts, Files, Places};
+    use crate::env::tls::{Accepts, Files, Places, check_host, secure_for};
     if config.tls.is_none() && config.auth_node_certificate.is_none() {
         return Ok(env);
     }

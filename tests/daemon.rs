@@ -40,12 +40,12 @@ mod v3_6;
 #[path = "daemon/views.rs"]
 mod views;
 
-use ask::{done, get, leader, started, terminate, until, CALL_WITHIN, PAUSE, READY_WITHIN};
+use ask::{CALL_WITHIN, PAUSE, READY_WITHIN, done, get, leader, started, terminate, until};
 use cfs_master::env::tokio::production;
 use futures::future::join_all;
-use http::{call, Request};
+use http::{Request, call};
 use masters::Masters;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use signal::signal;
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -105,8 +105,8 @@ async fn an_unknown_key_is_warned_of_and_the_master_starts() {
 }
 
 #[tokio::test]
-async fn the_first_node_of_a_zone_brings_the_node_sets_of_a_whole_group_where_a_fault_domain_is_one_zone(
-) {
+async fn the_first_node_of_a_zone_brings_the_node_sets_of_a_whole_group_where_a_fault_domain_is_one_zone()
+ {
     let config = [
         ("faultDomain".to_owned(), json!(true)),
         ("faultDomainGrpBatchCnt".to_owned(), json!("1")),

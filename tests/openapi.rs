@@ -9,11 +9,11 @@ mod nets;
 
 use bench::{Answer, Bench, Sent};
 use cfs_master::api::route::{self, Input, Route, Type};
-use cfs_master::api::table::{routes, TOPICS};
+use cfs_master::api::table::{TOPICS, routes};
 use http::Method;
 use proptest::prelude::*;
 use proptest::strategy::Union;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::fmt;
 use std::path::Path;
 
@@ -434,11 +434,7 @@ fn row(route: &Route) -> String {
             _ => "=N",
         };
         let (name, required) = (input.name, input.required);
-        if required {
-            format!("`{name}{value}`")
-        } else {
-            format!("`[{name}{value}]`")
-        }
+        if required { format!("`{name}{value}`") } else { format!("`[{name}{value}]`") }
     };
     let body = route.body.map(|body| format!("JSON body: `{}`", body.example));
     let reads: Vec<String> = route.params().map(parameter).chain(body).collect();

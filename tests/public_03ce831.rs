@@ -1,6 +1,7 @@
 //! Compiles only while the shapes of 03ce831 that 857264c had lost can be used again.
 
 #![allow(deprecated, dead_code, reason = "being there is all that is checked")]
+#![allow(clippy::unneeded_wildcard_pattern, reason = "naming a field checks that it exists")]
 
 use cfs_master::ids::PartitionId;
 use cfs_master::master::live::Live;

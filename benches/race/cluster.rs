@@ -1,20 +1,20 @@
 //! Three masters and their nodes: filled, at rest, and without its leader.
 
+use crate::Size;
 use crate::client::ANSWER_WITHIN;
 use crate::cpu::CpuMeter;
-use crate::figure::{Figure, Number, LEADER_CPU};
+use crate::figure::{Figure, LEADER_CPU, Number};
 use crate::load::Server;
 use crate::masters::Masters;
 use crate::nodes::Nodes;
 use crate::stores::Stores;
-use crate::Size;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
 use cfs_sim::http;
 use cfs_sim::nodes::Kind;
 use futures::stream::{self, StreamExt, TryStreamExt};
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -351,7 +351,7 @@ impl Cluster {
     }
 }
 
-fn all_nodes(size: &Size) -> impl Iterator<Item = (Kind, usize)> {
+fn all_nodes(size: &Size) -> impl Iterator<Item = (Kind, usize)> + use<> {
     let data = (0..size.nodes).map(|n| (Kind::Data, n));
     let meta = (0..size.nodes.div_ceil(3)).map(|n| (Kind::Meta, n));
     data.chain(meta)

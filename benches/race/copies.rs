@@ -2,9 +2,9 @@
 
 use crate::cluster::MASTERS;
 use crate::stores::Stores;
-use cfs_master::env::{tokio::production, Batch, Durability};
+use cfs_master::env::{Batch, Durability, tokio::production};
 use cfs_master::ids::PartitionId;
-use cfs_master::model::{key, Counter, CounterValue, DataPartition, Record};
+use cfs_master::model::{Counter, CounterValue, DataPartition, Record, key};
 use cfs_master::state::State;
 use std::error::Error;
 

@@ -1,6 +1,6 @@
 //! What was measured, for people and for programs.
 
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::fmt;
 
 /// A row of the race.

@@ -1,9 +1,9 @@
 //! The rows of the race: what is asked, by how many connections.
 
-use crate::client::{head, Client, ANSWER_WITHIN};
-use crate::cpu::{scheduled, CpuMeter};
-use crate::figure::{Figure, Number, LEADER_CPU, P99, RATE, SHARE, SWITCHES};
-use crate::{nodes, Size};
+use crate::client::{ANSWER_WITHIN, Client, head};
+use crate::cpu::{CpuMeter, scheduled};
+use crate::figure::{Figure, LEADER_CPU, Number, P99, RATE, SHARE, SWITCHES};
+use crate::{Size, nodes};
 use cfs_sim::nodes::Kind;
 use futures::stream::{FuturesUnordered, TryStreamExt};
 use std::cell::Cell;

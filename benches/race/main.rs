@@ -28,7 +28,7 @@ use cluster::Cluster;
 use figure::Figure;
 use load::Server;
 use run::run;
-use serde_json::{json, Map};
+use serde_json::{Map, json};
 use std::fmt::Display;
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;

@@ -1,10 +1,10 @@
 //! Stand-in nodes that cost next to nothing: what one reports of a replica is written once, when
 //! the replica is made.
 
-use crate::client::{head, Client};
+use crate::client::{Client, head};
 use cfs_master::env::{Env, Stream};
-use cfs_master::go::json::to_vec;
 use cfs_master::go::List;
+use cfs_master::go::json::to_vec;
 use cfs_master::ids::PartitionId;
 use cfs_master::limits::DATA_PARTITION_SIZE_DEFAULT;
 use cfs_master::state::State;
@@ -12,7 +12,7 @@ use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::peer::Peer;
 use cfs_master::wire::report::{DataPartitionReport, MetaPartitionReport};
 use cfs_master::wire::result_code::ResultCode;
-use cfs_sim::nodes::{packets, registration, response_path, Kind};
+use cfs_sim::nodes::{Kind, packets, registration, response_path};
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;

@@ -1,10 +1,10 @@
 //! What mounts and storage nodes of v3.5.3 ask the masters, and how often.
 
-use crate::{nodes, Size};
+use crate::{Size, nodes};
+use Caller::*;
 use cfs_master::state::State;
 use cfs_sim::nodes::Kind;
 use std::net::{Ipv4Addr, SocketAddr};
-use Caller::*;
 
 #[derive(Clone, Copy)]
 pub enum Caller {

@@ -3,15 +3,15 @@
 use crate::cluster::{Cluster, HUSHED, IDLE, RESTART};
 use crate::figure::{Figure, Number};
 use crate::load::{
-    self, Row, Server, AWAY, BACK, FLOOR, FULL, OURS, READS, TOGETHER, UNKNOWN, WRITES,
+    self, AWAY, BACK, FLOOR, FULL, OURS, READS, Row, Server, TOGETHER, UNKNOWN, WRITES,
 };
 use crate::polls::Callers;
 use crate::stores::Stores;
-use crate::{floor, traffic, Size};
-use cfs_master::env::{tokio::production, Purpose};
+use crate::{Size, floor, traffic};
+use cfs_master::env::{Purpose, tokio::production};
 use cfs_master::limits::{FIRST_REPORTS_A_ROUND, HEARTBEAT_INTERVAL};
 use std::time::Duration;
-use tokio::time::{sleep, sleep_until, Instant};
+use tokio::time::{Instant, sleep, sleep_until};
 
 const ASKS_FOR: Duration = Duration::from_secs(2);
 /// Three rounds of heartbeats.

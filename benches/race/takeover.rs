@@ -1,6 +1,6 @@
 //! How long a takeover from Go masters leaves clients without an answer.
 
-use crate::cluster::{get, since, Cluster};
+use crate::cluster::{Cluster, get, since};
 use crate::figure::Figure;
 use crate::stores::Stores;
 use cfs_master::env::tokio::production;

@@ -7,7 +7,7 @@
 use bytes::Bytes;
 use cfs_master_wire::gojson;
 use cfs_master_wire::opcode::Opcode;
-use cfs_master_wire::packet::{Packet, PROTO_VERSION};
+use cfs_master_wire::packet::{PROTO_VERSION, Packet};
 use cfs_master_wire::report::{Incoming, MetaPartitionLoadResponse, Response};
 use cfs_master_wire::request::{
     CreateDataPartitionRequest, HeartBeatRequest, LcNodeRuleTaskRequest,
@@ -38,10 +38,10 @@ pub fn packet(bytes: &[u8]) {
 
 /// Bytes as what a node posts, as a task, and as a reply's JSON.
 pub fn admin_task(bytes: &[u8]) {
-    if let Ok(task) = Incoming::decode(bytes) {
-        if let Ok(response) = task.response {
-            reads_back(task.opcode, response);
-        }
+    if let Ok(task) = Incoming::decode(bytes)
+        && let Ok(response) = task.response
+    {
+        reads_back(task.opcode, response);
     }
     if let Ok(task) = gojson::from_slice::<AdminTask<Box<RawValue>>>(bytes) {
         let again: AdminTask<Box<RawValue>> =

@@ -13,10 +13,10 @@ use cfs_master::model::{
 };
 use cfs_master::plan::cluster::Moment;
 use cfs_master::plan::data_partition::check_volume;
-use cfs_master::plan::reports::{apply_data_heartbeat, Repeats, Reports};
+use cfs_master::plan::reports::{Repeats, Reports, apply_data_heartbeat};
 use cfs_master::plan::rules::Rules;
-use cfs_master::plan::statistics::{refresh, Statistics};
-use cfs_master::state::{digest_of_stored, State, Txn};
+use cfs_master::plan::statistics::{Statistics, refresh};
+use cfs_master::state::{State, Txn, digest_of_stored};
 use cfs_master::view::client;
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::peer::Peer;
@@ -24,8 +24,8 @@ use cfs_master::wire::report::{
     DataNodeHeartbeatResponse, DataPartitionReport, Incoming, PostedHeartbeat, Response,
 };
 use cfs_master::wire::task::AdminTask;
-use http::request::Parts;
 use http::Request;
+use http::request::Parts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hint::black_box;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

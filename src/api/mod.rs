@@ -30,4 +30,4 @@ pub(crate) use routing::v3_6;
 pub use routing::{openapi, params, reply, request, route, table};
 
 pub use handlers::volume::auth_key;
-pub use server::{serve, Ports, Server};
+pub use server::{Ports, Server, serve};

@@ -11,7 +11,7 @@ use super::audit;
 use super::bodies::Bodies;
 use super::cache::ResponseCache;
 use super::client::Client;
-use super::decide::{decide, is_limited, suits_outsider, Decision};
+use super::decide::{Decision, decide, is_limited, suits_outsider};
 use super::follower_views;
 use super::guard::{Guard, Principal};
 use super::joined::Joined;
@@ -20,7 +20,7 @@ use super::load::lists::Lists;
 use super::long_reads::LongReads;
 use super::params::Params;
 use super::proxy;
-use super::reply::{refusal, Reply, ACCEPT_ENCODING};
+use super::reply::{ACCEPT_ENCODING, Reply, refusal};
 use super::request::Ctx;
 use super::route::{Effect, Route, Served};
 use super::scrutiny;
@@ -33,11 +33,11 @@ use crate::env::{Mono, Wall, Whom};
 use crate::features::hooks;
 use crate::go::form::{self, Source};
 use crate::limits;
-use crate::master::leadership::Leadership;
 use crate::master::Master;
+use crate::master::leadership::Leadership;
 use crate::model::{Mode, Role};
 use crate::mutants::mutant;
-use crate::wire::reply::{code, ApiError};
+use crate::wire::reply::{ApiError, code};
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
@@ -97,7 +97,7 @@ impl Service {
     }
 
     /// The background task of the service. Runs until it is aborted.
-    pub fn background(&self) -> impl Future<Output = ()> + Send + 'static {
+    pub fn background(&self) -> impl Future<Output = ()> + Send + 'static + use<> {
         let (master, client) = (self.master.clone(), self.client.clone());
         async move {
             let views = async {
@@ -122,16 +122,16 @@ impl Service {
         }
         let (since, passed_on) = (self.master.env.now(), proxy::was_passed_on(request.headers()));
         let mut patience = self.waiting.patience(&self.master, route, request.uri(), passed_on);
-        if is_limited(route, &self.master.leadership()) {
-            if let Err(refused) = self.pass_limiter(route).await {
-                return refused.into_response(None);
-            }
+        if is_limited(route, &self.master.leadership())
+            && let Err(refused) = self.pass_limiter(route).await
+        {
+            return refused.into_response(None);
         }
         let mut pending = Pending::new(request, since);
-        if pending.is_small() {
-            if let Err(response) = self.hold_body(route, peer, &mut pending).await {
-                return response;
-            }
+        if pending.is_small()
+            && let Err(response) = self.hold_body(route, peer, &mut pending).await
+        {
+            return response;
         }
         loop {
             let (decision, view) = match self.who_answers(route, peer, &mut pending).await {
@@ -173,7 +173,7 @@ impl Service {
                 Err(NotServed(_))
                     if pending.can_be_repeated() && Box::pin(patience.wait()).await => {}
                 Err(_) if *self.waiting.stopping().borrow() => {
-                    return proxy::not_served(proxy::STOPPING.to_owned())
+                    return proxy::not_served(proxy::STOPPING.to_owned());
                 }
                 Err(NotServed(text)) => return proxy::not_served(text),
             }
@@ -206,15 +206,15 @@ impl Service {
         if decision != Decision::Handle || view.is_some() {
             return Ok((decision, view));
         }
-        if self.master.standby.reason().is_some() && matches!(leadership, Leadership::Leader { .. })
+        if self.master.standby.reason().is_some()
+            && matches!(leadership, Leadership::Leader { .. })
+            && let Some(why) = Box::pin(self.rival_for(route)).await
         {
-            if let Some(why) = Box::pin(self.rival_for(route)).await {
-                // It may have waited for a check that ended with this master's term.
-                return Ok(match self.master.raft().role().leads() {
-                    true => (Decision::Elsewhere(why), None),
-                    false => (Decision::Wait("no leader".into()), None),
-                });
-            }
+            // It may have waited for a check that ended with this master's term.
+            return Ok(match self.master.raft().role().leads() {
+                true => (Decision::Elsewhere(why), None),
+                false => (Decision::Wait("no leader".into()), None),
+            });
         }
         self.hold_body(route, peer, pending).await?;
         if route.served != Served::Any && matches!(leadership, Leadership::Leader { .. }) {

@@ -21,9 +21,7 @@ macro_rules! mutant {
 #[cfg(not(feature = "mutants"))]
 #[macro_export]
 macro_rules! mutant {
-    ($name:literal) => {{
-        false
-    }};
+    ($name:literal) => {{ false }};
 }
 
 pub use mutant;

@@ -18,9 +18,8 @@ pub fn parse<T: Parser>() -> T {
 }
 
 fn ignoring_case(command: Command) -> Command {
-    let command =
-        command
-            .mut_args(|it| if it.get_action().takes_values() { it.ignore_case(true) } else { it });
+    let command = command
+        .mut_args(|it| if it.get_action().takes_values() { it.ignore_case(true) } else { it });
     command.mut_subcommands(ignoring_case)
 }
 

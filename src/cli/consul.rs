@@ -10,7 +10,7 @@ use cfs_master::env::tokio::production;
 use cfs_master::observe::ALWAYS;
 use http::header::{CONTENT_TYPE, HOST};
 use http::{Request, Uri};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::time::Duration;
 
 /// The chart's Consul has no volume, so it loses all services with its pod.

@@ -2,12 +2,12 @@
 
 use super::client::plain_address;
 use cfs_master::env::tokio::production;
-use cfs_master::inspect::{Feed, Inspection, Source, RATE_DEFAULT};
+use cfs_master::inspect::{Feed, Inspection, RATE_DEFAULT, Source};
 use cfs_master::internal::wire::verdict::Verdict;
 use cfs_master::model::ScrubSettings;
 use cfs_master::wire::reply::{inert, printable};
-use clap::{value_parser, ArgGroup, Args};
-use serde_json::{json, Value};
+use clap::{ArgGroup, Args, value_parser};
+use serde_json::{Value, json};
 use std::convert::Infallible;
 use std::io::Write;
 use std::net::SocketAddr;
@@ -120,7 +120,10 @@ impl Inspect {
             obstacles.is_empty() && feed.unreached.is_empty(),
         );
         let mut all = json!({"Cluster": name, "EvidenceAgeSecs": age, "Obstacles": obstacles, "UnreachedMetaNodes": feed.unreached});
-        let mut text = format!("Cluster {}, by evidence at most {age} s old. Suggested changes work after a takeover.\n", printable(name));
+        let mut text = format!(
+            "Cluster {}, by evidence at most {age} s old. Suggested changes work after a takeover.\n",
+            printable(name)
+        );
         if !feed.unreached.is_empty() {
             text += &format!(
                 "Not checked, because they do not respond to this machine: the replicas on {}\n",

@@ -3,7 +3,7 @@
 //! A command finishes its work without a reader: an import must not stop halfway. One that only prints ends.
 
 use std::fmt::Arguments;
-use std::io::{stdout, ErrorKind, Write};
+use std::io::{ErrorKind, Write, stdout};
 use std::os::fd::AsFd;
 use tokio::io::Interest;
 use tokio::net::unix::pipe::Sender;

@@ -1,11 +1,11 @@
 //! Checks for what would keep a master with a valid configuration from starting on this machine.
 
 use cfs_master::config::{Complaint, Config};
+use cfs_master::env::View;
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::tokio::production;
-use cfs_master::env::View;
 use cfs_master::start;
-use rustix::fs::{access, Access};
+use rustix::fs::{Access, access};
 use std::fs;
 use std::net::UdpSocket;
 use std::ops::Bound;
@@ -48,7 +48,7 @@ pub fn refuse_go_directories(config: &Config) -> Result<(), (&'static str, Strin
     Ok(())
 }
 
-fn entries(dir: &Path) -> impl Iterator<Item = std::path::PathBuf> {
+fn entries(dir: &Path) -> impl Iterator<Item = std::path::PathBuf> + use<> {
     fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path())
 }
 

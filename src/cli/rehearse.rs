@@ -5,7 +5,7 @@ mod script;
 use super::client::ClientOptions;
 use super::stores::{read_state, write_whole};
 use cfs_master::limits::SNAPSHOT_BYTES_MAX;
-use cfs_master::master::rehearsal::{rehearse_with_progress, Engine, Snapshot, Speeds, Timeline};
+use cfs_master::master::rehearsal::{Engine, Snapshot, Speeds, Timeline, rehearse_with_progress};
 use cfs_master::view::units::{count, size};
 use cfs_master::wire::reply::printable;
 use clap::Args;
@@ -100,7 +100,7 @@ impl Rehearse {
             (Some(_), _) => {
                 return Err(
                     "a saved copy has its sizes: omit --disk-size and --partition-size".into()
-                )
+                );
             }
             (None, _) => {}
         }

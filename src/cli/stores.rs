@@ -11,7 +11,7 @@ mod source;
 mod takeover;
 mod target;
 
-pub use backup::{check, BackUp};
+pub use backup::{BackUp, check};
 pub use export::Export;
 pub use import::Import;
 pub use rebuild::Rebuild;

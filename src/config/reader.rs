@@ -51,7 +51,10 @@ impl<'a> Reader<'a> {
             Some(Ok(Value::Object(values))) => values,
             Some(Ok(_)) => return Err(wrong("expected one JSON object".into())),
             Some(Err(error)) => {
-                return Err(wrong(format!("expected one JSON object: {}", explained(text, &error))))
+                return Err(wrong(format!(
+                    "expected one JSON object: {}",
+                    explained(text, &error)
+                )));
             }
             None => return Err(wrong("expected one JSON object: the file is empty".into())),
         };

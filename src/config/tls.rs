@@ -1,7 +1,7 @@
 //! The keys of TLS.
 
 use super::reader::Reader;
-use super::{port, ConfigError};
+use super::{ConfigError, port};
 use std::path::PathBuf;
 
 /// How a master speaks TLS.

@@ -16,8 +16,8 @@ pub use stopped::StoppedStore;
 use super::storage::Pair;
 use super::{Batch, BoxFuture, Durability, Storage, Store, StoreError, View};
 use rocksdb::{
-    BlockBasedOptions, DBCompressionType, DBRecoveryMode, Direction, ErrorKind, IteratorMode,
-    LogLevel, Options, ReadOptions, DB,
+    BlockBasedOptions, DB, DBCompressionType, DBRecoveryMode, Direction, ErrorKind, IteratorMode,
+    LogLevel, Options, ReadOptions,
 };
 use std::fs;
 use std::ops::Bound;

@@ -3,7 +3,7 @@
 /// The text without a byte order mark, also from UTF-16, which PowerShell writes. `None`: it is no text.
 pub fn text(bytes: &[u8]) -> Option<String> {
     let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = rest.chunks_exact(2).map(|it| unit([it[0], it[1]])).collect();
+        let units: Vec<u16> = rest.as_chunks().0.iter().copied().map(unit).collect();
         String::from_utf16(&units).ok()
     };
     let text = match bytes {

@@ -4,11 +4,11 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the seams' real side")]
 
 use super::{
-    rocks, BoxFuture, Clock, Entropy, Env, Io, Listener, Mono, Network, Purpose, Stream,
-    TaskHandle, Tasks, Wall,
+    BoxFuture, Clock, Entropy, Env, Io, Listener, Mono, Network, Purpose, Stream, TaskHandle,
+    Tasks, Wall, rocks,
 };
 use rustix::net::sockopt::set_ipv6_v6only;
-use rustix::process::{getrlimit, Resource};
+use rustix::process::{Resource, getrlimit};
 use std::cell::RefCell;
 use std::future::Future;
 use std::io;
@@ -87,10 +87,10 @@ fn handle(name: &'static str, task: JoinHandle<()>) -> TaskHandle {
     TaskHandle::new(
         move || abort.abort(),
         Box::pin(async move {
-            if let Err(ended) = task.await {
-                if ended.is_panic() {
-                    tracing::error!(task = name, "background task panicked, which is a bug");
-                }
+            if let Err(ended) = task.await
+                && ended.is_panic()
+            {
+                tracing::error!(task = name, "background task panicked, which is a bug");
             }
         }),
     )
@@ -397,10 +397,11 @@ mod tests {
     async fn a_wait_ends_at_its_deadline() {
         let env = production();
         let before = env.now();
-        assert!(env
-            .until(before + Duration::from_millis(20), std::future::pending::<()>())
-            .await
-            .is_err());
+        assert!(
+            env.until(before + Duration::from_millis(20), std::future::pending::<()>())
+                .await
+                .is_err()
+        );
         assert!(env.now().since(before) >= Duration::from_millis(20));
     }
 

@@ -2,8 +2,8 @@
 //! it was there.
 
 use super::{BoxFuture, TaskHandle, Tasks};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::watch;
 
 /// Tasks that last as long as the process or its leadership. Those of `LeaderTasks` have a guard of

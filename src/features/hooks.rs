@@ -7,9 +7,9 @@ use super::{
     versions,
 };
 use crate::ids::{PartitionId, Term};
+use crate::master::Master;
 use crate::master::compare::ping_verifiers;
 use crate::master::leadership::Round;
-use crate::master::Master;
 use crate::model::Volume;
 use crate::plan::autopilot::ROUND_INTERVAL;
 use crate::state::State;

@@ -13,7 +13,7 @@ use super::versions::rules::VersionWork;
 use super::{autopilot, flash, lifecycle, scrub, slow};
 use crate::ids::VolumeId;
 use crate::model::PartitionKey;
-use crate::plan::autopilot::{record_of, Pilot, Status};
+use crate::plan::autopilot::{Pilot, Status, record_of};
 use crate::plan::changed::Checked;
 use crate::plan::cluster::Cluster;
 use crate::state::State;

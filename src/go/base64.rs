@@ -2,7 +2,7 @@
 //! Pure.
 
 use base64::engine::general_purpose::{GeneralPurpose, PAD};
-use base64::{alphabet, Engine};
+use base64::{Engine, alphabet};
 
 static LENIENT: GeneralPurpose =
     GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));

@@ -195,9 +195,11 @@ mod tests {
             parse_json_time(r#""tomorrow""#).unwrap_err(),
             r#"parsing time "\"tomorrow\"" as "\"2006-01-02T15:04:05Z07:00\"": cannot parse "tomorrow\"" as "2006""#
         );
-        assert!(parse_json_time(r#""2030-01-01T01:00:00""#)
-            .unwrap_err()
-            .ends_with(r#"cannot parse "\"" as "Z07:00""#));
+        assert!(
+            parse_json_time(r#""2030-01-01T01:00:00""#)
+                .unwrap_err()
+                .ends_with(r#"cannot parse "\"" as "Z07:00""#)
+        );
         assert!(parse_json_time("\"é\"").is_err());
         assert!(parse_json_time("5").unwrap_err().ends_with(r#"cannot parse "5" as "\"""#));
     }

@@ -6,8 +6,8 @@
 use super::mime::MediaType;
 use super::multipart;
 use super::text::{quote, text_of};
-use http::request::Parts;
 use http::Method;
+use http::request::Parts;
 use std::sync::Arc;
 
 /// A form-encoded body, bytes.

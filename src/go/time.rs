@@ -3,7 +3,7 @@
 //!
 //! Must not know: what time it is.
 
-use serde::{de, Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::borrow::Cow;
 use std::fmt;
 use time::format_description::well_known::Rfc3339;

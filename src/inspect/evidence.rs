@@ -3,16 +3,16 @@
 //! The reports lie between two catalogs. A report is held against a record only if both catalogs agree on that record.
 //! A new replica is taken to exist, and a partition whose hosts have changed counts as being moved.
 
+use super::Catalog;
 use super::nodes::Nodes;
 use super::sandbox::LONG;
-use super::Catalog;
 use crate::go::Time;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::NODE_TIMEOUT;
 use crate::model::{DataPartition, Move, PartitionKey, PartitionKind, Phase, ReplicaDisk, Task};
 use crate::plan::cluster::Moment;
 use crate::plan::partition::Partition;
-use crate::plan::reports::{apply_data_heartbeat, apply_meta_heartbeat, Repeats, Reports};
+use crate::plan::reports::{Repeats, Reports, apply_data_heartbeat, apply_meta_heartbeat};
 use crate::wire::report::DataPartitionReport;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub(super) struct Evidence<'a> {
 
 impl Evidence<'_> {
     /// The records, with the disks that the nodes report.
-    pub fn data_partitions(&self) -> impl Iterator<Item = DataPartition> {
+    pub fn data_partitions(&self) -> impl Iterator<Item = DataPartition> + use<> {
         let mut all = self.after.data.clone();
         for node in &self.nodes.data {
             for report in &node.report.partition_reports {

@@ -19,7 +19,7 @@ mod update;
 pub use catalog::Catalog;
 pub use comparison::Inventory;
 pub use releases::missing_upgrades;
-pub use source::{Source, RATE_DEFAULT};
+pub use source::{RATE_DEFAULT, Source};
 
 use crate::api::service::Service;
 use crate::api::table::find;
@@ -29,8 +29,8 @@ use crate::env::{Env, Mono};
 use crate::features::hooks;
 use crate::ids::VolumeId;
 use crate::limits::HEARTBEAT_INTERVAL;
-use crate::master::mirror::{Freshness, Mirror};
 use crate::master::Master;
+use crate::master::mirror::{Freshness, Mirror};
 use crate::start::consensus;
 use evidence::Evidence;
 use futures::future::LocalBoxFuture;

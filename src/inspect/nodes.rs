@@ -1,11 +1,11 @@
 //! The storage nodes and their last reports. The leader keeps those of data nodes; meta nodes are queried.
 
-use super::source::Source;
 use super::Catalog;
+use super::source::Source;
 use crate::go::{List, Time};
 use crate::ids::{NodeId, NodeSetId};
-use crate::master::mirror::{is_available, meta_replica, Unreached};
 use crate::master::Master;
+use crate::master::mirror::{Unreached, is_available, meta_replica};
 use crate::model::{DataNode, MediaType, MetaNode, MetaPartition, PartitionStatus};
 use crate::nodes::go_master::Read;
 use crate::wire::report::{

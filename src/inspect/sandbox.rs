@@ -10,7 +10,7 @@ use crate::wire::packet::Packet;
 use bytes::{Buf, Bytes};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::future::{pending, ready, Future};
+use std::future::{Future, pending, ready};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::ops::Bound;

@@ -1,13 +1,13 @@
 //! The leader of the inspected cluster, read one request at a time and at a limited rate.
 
 use crate::env::{Env, Mono};
-use crate::go::{json, List};
+use crate::go::{List, json};
 use crate::ids::{NodeId, PartitionId};
 use crate::nodes::go_master::{self, Read, Reply};
 use crate::wire::reply::{code, quoted};
 use crate::wire::report::RaftStatus;
-use serde::de::DeserializeOwned;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use std::time::Duration;
 
 /// Requests per second, unless the operator says otherwise.

@@ -15,7 +15,7 @@ use crate::master::leaders::ask_to_lead;
 use crate::master::moves::backups::edit_scrub_part;
 use crate::master::register::adopt_node;
 use crate::model::{Key, Restored, Survey};
-use crate::plan::adoption::{plan_with, Orders, Plan, Step};
+use crate::plan::adoption::{Orders, Plan, Step, plan_with};
 use crate::plan::backups::RestoredAt;
 use crate::state::invariants::meta_ranges_leave_no_gap;
 use crate::wire::reply::ApiError;

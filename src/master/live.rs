@@ -27,8 +27,8 @@ use crate::wire::report::MetaPartitionLoadResponse;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// A new leader asks for the reports of so many data partitions in one round of heartbeats.

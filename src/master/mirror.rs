@@ -1,8 +1,8 @@
 //! A master that only mirrors a cluster of other masters, for `cfs-master inspect`. It runs no leader tasks.
 
+use super::Master;
 use super::probe::accepts;
 use super::replica::Replicas;
-use super::Master;
 use crate::env::Mono;
 use crate::go::json;
 use crate::ids::PartitionId;
@@ -11,7 +11,7 @@ use crate::nodes::CallError;
 use crate::plan::capability::RAFT_STATUS;
 use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
-use crate::plan::partition::{life, Partition};
+use crate::plan::partition::{Partition, life};
 use crate::plan::reports::NodeKey;
 use crate::view::masters::MasterView;
 use crate::wire::opcode::Opcode;

@@ -49,7 +49,7 @@ use crate::ids::Term;
 use crate::plan::reports::Reports;
 use crate::raft::{Proposed, Raft, Reader};
 use crate::state::{Outcome, State};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use leadership::Leadership;
 use live::{Held, Remembered};
 use machine::Published;

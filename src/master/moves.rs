@@ -68,13 +68,13 @@ use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::marks::Branch;
 use crate::model::{Move, PartitionKey, PartitionKind};
-use crate::plan::moves::{leftover, Action, AfterAnswer, Ask};
+use crate::plan::moves::{Action, AfterAnswer, Ask, leftover};
 use crate::state::State;
 use decisions::{Decisions, Job};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tokio::sync::{watch, Notify};
+use tokio::sync::{Notify, watch};
 
 const SCANNED_PER_REPORT_MAX: usize = 32;
 

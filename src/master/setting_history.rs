@@ -1,10 +1,10 @@
 //! The last changes of the cluster's settings, and the way back from one.
 
-use super::caller::caller_text;
 use super::Master;
+use super::caller::caller_text;
 use crate::model::{ClusterValue, Key, Record, SettingChange};
 use crate::state::{State, Txn};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 

@@ -8,7 +8,7 @@ use crate::env::Purpose;
 use crate::model::{ClusterValue, MediaType, NodeSet, Zone};
 use crate::plan::placement::{NodeSelector, NodeSetSelector};
 use crate::state::{State, Txn};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::wire::task::uuid_text;
 
 /// Names of selectors; what is absent stays, what is unknown becomes the default.

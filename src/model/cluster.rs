@@ -151,11 +151,7 @@ impl ClusterValue {
 
     /// The ratio of broken partitions that makes a disk broken; a number that is no ratio is 0.
     pub fn disk_broken_threshold(wanted: f64) -> f64 {
-        if wanted <= 0.0 || wanted > 1.0 {
-            0.0
-        } else {
-            wanted
-        }
+        if wanted <= 0.0 || wanted > 1.0 { 0.0 } else { wanted }
     }
 
     /// Hours between the request to delete a volume and its delayed deletion. A stored 0 is the

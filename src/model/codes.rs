@@ -150,11 +150,7 @@ impl MediaType {
 
     /// `self`, or what older records mean by leaving it out: the cluster's legacy media type.
     pub fn or_legacy(self, legacy: MediaType) -> MediaType {
-        if self == Self::UNSPECIFIED {
-            legacy
-        } else {
-            self
-        }
+        if self == Self::UNSPECIFIED { legacy } else { self }
     }
 
     /// The class of replicas on these disks.

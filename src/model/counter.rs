@@ -1,7 +1,7 @@
 //! The id counters: decimal text, the last id handed out.
 
 use super::key::Key;
-use super::record::{belongs, decimal, Record, Unreadable};
+use super::record::{Record, Unreadable, belongs, decimal};
 
 /// An allocator of ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

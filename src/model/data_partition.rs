@@ -8,7 +8,7 @@ use super::codes::{
 use super::hosts::Joined;
 use super::interned::InternedList;
 use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::{JsonRecord, record};
 use super::thin::Thin;
 use super::volume::Volume;
 use crate::go::json;

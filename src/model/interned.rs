@@ -18,7 +18,7 @@ use std::{fmt, iter, slice};
 
 /// A short list of items that many lists have.
 #[derive(Clone)]
-pub struct InternedList<T>(SmallVec<[Arc<T>; 3]>);
+pub struct InternedList<T>(SmallVec<Arc<T>, 3>);
 
 pub type Iter<'a, T> = iter::Map<slice::Iter<'a, Arc<T>>, fn(&Arc<T>) -> &T>;
 

@@ -35,7 +35,7 @@ pub mod volume;
 pub mod volume_parts;
 
 // The released names of two types.
-pub use {own::Quiet, InternedList as Few};
+pub use {InternedList as Few, own::Quiet};
 
 pub use attribute::{Attribute, Place};
 pub use autopilot::{
@@ -49,7 +49,7 @@ pub use codes::{
     VolumeStatus, VolumeType,
 };
 pub use counter::{Counter, CounterValue};
-pub use data_partition::{DataPartition, DecommissionStatusRecord, ReplicaDisk, NEVER};
+pub use data_partition::{DataPartition, DecommissionStatusRecord, NEVER, ReplicaDisk};
 pub use flash::{FlashGroup, FlashNode, FlashTask, FlashTaskConfig, FlashTaskStatistics};
 pub use interned::InternedList;
 pub use key::{Key, PartitionKey, PartitionKind};

@@ -1,7 +1,7 @@
 //! Limits on requests: to this master's API by path, and to S3 by API and user.
 
 use super::key::Key;
-use super::record::{belongs, decimal, record, JsonRecord, Record, Unreadable};
+use super::record::{JsonRecord, Record, Unreadable, belongs, decimal, record};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -6,7 +6,7 @@
 
 use super::autopilot::Duty;
 use super::key::{Key, PartitionKind};
-use super::record::{is_unset, record, JsonRecord};
+use super::record::{JsonRecord, is_unset, record};
 use crate::ids::{NodeId, NodeSetId, PartitionId, Term, VolumeId};
 use crate::wire::peer::Peer;
 use serde::{Deserialize, Serialize};

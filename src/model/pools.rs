@@ -5,8 +5,8 @@
 
 use super::codes::{MediaType, StorageClass};
 use super::volume::{ClassQuota, Volume};
-use base64::prelude::{Engine, BASE64_STANDARD};
-use serde_json::{json, Value};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use serde_json::{Value, json};
 
 /// The pools with the IDs 1 to 3.
 pub const NAMES: [&str; 3] = ["defaultSSDPool", "defaultHDDPool", "defaultECPool"];
@@ -46,7 +46,7 @@ pub fn ids(field: &Value) -> Vec<u64> {
     }
 }
 
-fn classes(field: &Value) -> impl Iterator<Item = StorageClass> {
+fn classes(field: &Value) -> impl Iterator<Item = StorageClass> + use<> {
     ids(field).into_iter().filter(|id| name(*id).is_some()).map(|id| StorageClass(id as u32))
 }
 

@@ -13,9 +13,9 @@ pub use extension::Extension;
 
 use super::key::Key;
 use crate::go;
+use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::ser::SerializeMap;
-use serde::Serialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -134,11 +134,7 @@ pub(super) fn is_unset<T: Default + PartialEq>(field: &T) -> bool {
 
 /// `field`, or what it stands for when it is zero or empty.
 pub fn set_or<T: Default + PartialEq>(field: T, default: T) -> T {
-    if is_unset(&field) {
-        default
-    } else {
-        field
-    }
+    if is_unset(&field) { default } else { field }
 }
 
 /// Declares a JSON object: `field: Type = "Name";`. `as Form` stores a field in another form

@@ -2,7 +2,7 @@
 
 use super::codes::{GroupStatus, MediaType};
 use super::key::Key;
-use super::record::{record, set_or, JsonRecord};
+use super::record::{JsonRecord, record, set_or};
 use crate::go::List;
 use crate::ids::NodeSetId;
 use std::collections::BTreeMap;
@@ -52,11 +52,7 @@ impl NodeSet {
 
     /// The capacity; less than 3 means that of the configuration (`nodeSetCap`).
     pub fn effective_capacity(&self, configured: u64) -> u64 {
-        if self.capacity < NODE_SET_CAPACITY_MIN {
-            configured
-        } else {
-            self.capacity
-        }
+        if self.capacity < NODE_SET_CAPACITY_MIN { configured } else { self.capacity }
     }
 
     /// How data nodes are chosen; empty means the default.
@@ -107,11 +103,7 @@ impl ZoneDomain {
 
     /// Share of a group's data space in use above which it takes no more.
     pub fn effective_data_ratio(&self) -> f64 {
-        if self.data_ratio <= 0.0 {
-            Self::RATIO_DEFAULT
-        } else {
-            self.data_ratio
-        }
+        if self.data_ratio <= 0.0 { Self::RATIO_DEFAULT } else { self.data_ratio }
     }
 
     /// Share of an excluded zone's space in use above which it takes no more.
@@ -170,10 +162,6 @@ impl Zone {
 
     /// The disks of the zone's data nodes; an invalid value means the cluster's legacy media type.
     pub fn effective_media_type(&self, legacy: MediaType) -> MediaType {
-        if self.data_media_type.is_valid() {
-            self.data_media_type
-        } else {
-            legacy
-        }
+        if self.data_media_type.is_valid() { self.data_media_type } else { legacy }
     }
 }

@@ -3,7 +3,7 @@
 use super::attribute::ANY;
 use super::codes::{MediaType, StorageClass, VolumeStatus, VolumeType};
 use super::key::Key;
-use super::record::{is_unset, record, JsonRecord};
+use super::record::{JsonRecord, is_unset, record};
 use crate::go::Time;
 use crate::ids::VolumeId;
 use crate::limits::DATA_PARTITION_SIZE_DEFAULT;

@@ -3,7 +3,7 @@
 
 use super::codes::VersionStatus;
 use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::{JsonRecord, record};
 use crate::go::{List, Time};
 use crate::ids::VolumeId;
 

@@ -1,23 +1,23 @@
 //! The sender of one node: sends commands and queued tasks over its connections.
 
-use super::exchange::{exchange, ExchangeError};
+use super::exchange::{ExchangeError, exchange};
 use super::pool::{Pool, Taken};
 use super::queue::Queue;
 use crate::env::{Env, Purpose, Stream, TaskHandle};
 use crate::limits;
 use crate::mutants::mutant;
 use crate::wire::opcode::Opcode;
-use crate::wire::packet::{first_req_id, Packet};
+use crate::wire::packet::{Packet, first_req_id};
 use crate::wire::reply::ApiError;
 use crate::wire::result_code::ResultCode;
-use crate::wire::task::{encoded, task_id, uuid_text, AdminTask, EncodedTask, Subject};
+use crate::wire::task::{AdminTask, EncodedTask, Subject, encoded, task_id, uuid_text};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore};
 
@@ -241,7 +241,9 @@ impl NodeClient {
                     why.to_string()
                 };
                 Err(CallError::Unknown {
-                    reason: format!("action[syncSendAdminTask],ReadFromConn failed task:{id},reqID[{number}] :: {text}"),
+                    reason: format!(
+                        "action[syncSendAdminTask],ReadFromConn failed task:{id},reqID[{number}] :: {text}"
+                    ),
                 })
             }
         }

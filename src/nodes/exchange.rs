@@ -4,7 +4,7 @@
 use crate::env::{Env, Io, Mono};
 use crate::limits;
 use crate::mutants::mutant;
-use crate::wire::packet::{decode_versions, versions_len, Header, Packet, PacketError, HEADER_LEN};
+use crate::wire::packet::{HEADER_LEN, Header, Packet, PacketError, decode_versions, versions_len};
 use bytes::Bytes;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};

@@ -28,4 +28,4 @@ pub(crate) mod queue;
 pub mod read;
 
 pub(crate) use client::Contact;
-pub use client::{encode, new_task, CallError, NodeClient, Shared};
+pub use client::{CallError, NodeClient, Shared, encode, new_task};

@@ -2,7 +2,7 @@
 
 use crate::env::{BoxFuture, Stream};
 use bytes::Bytes;
-use futures::future::{select, Either};
+use futures::future::{Either, select};
 use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
@@ -10,7 +10,7 @@ use hyper::client::conn::http1;
 use std::convert::Infallible;
 use std::io;
 use std::mem::MaybeUninit;
-use std::pin::{pin, Pin};
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 

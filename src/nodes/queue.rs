@@ -7,7 +7,7 @@
 use crate::limits;
 use crate::mutants::mutant;
 use crate::wire::opcode::Opcode;
-use crate::wire::task::{status, EncodedTask};
+use crate::wire::task::{EncodedTask, status};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

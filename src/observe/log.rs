@@ -10,24 +10,24 @@
 
 mod files;
 
-use super::{alarms, level, ALWAYS, AUDIT};
+use super::{ALWAYS, AUDIT, alarms, level};
 use crate::config::LogLevel;
 use files::Files;
 use std::fmt::Write as _;
 use std::io;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{sync_channel, Receiver, RecvTimeoutError, SyncSender};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 use time::{OffsetDateTime, UtcOffset};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
+use tracing_subscriber::Layer;
 use tracing_subscriber::layer::{Context, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::Layer;
 
 const MIB: u64 = 1 << 20;
 /// Lines that wait for the writer.
@@ -169,7 +169,14 @@ fn write_all(waiting: &Receiver<Work>, mut files: Option<Files>) {
                 write(&mut files, at, &line, logged);
                 let dropped = DROPPED.swap(0, Ordering::Relaxed);
                 if dropped > 0 {
-                    write(&mut files, at, &format!("{dropped} lines were dropped: the log could not be written fast enough"), logged);
+                    write(
+                        &mut files,
+                        at,
+                        &format!(
+                            "{dropped} lines were dropped: the log could not be written fast enough"
+                        ),
+                        logged,
+                    );
                 }
             }
             // The caller may have stopped waiting.

@@ -1,7 +1,7 @@
 //! What this process uses, as the operating system counts it.
 
 use procfs::process::Process;
-use rustix::process::{getrlimit, setrlimit, Resource, Rlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::time::Duration;
 
 /// An exit that takes longer is forced.

@@ -9,13 +9,13 @@
 mod kinds;
 mod unsupported;
 
-use crate::env::storage::{each_piece, piece_after, Pair};
+use crate::env::storage::{Pair, each_piece, piece_after};
 use crate::env::{Batch, Durability, Store, StoreError, View};
 use crate::features::hooks::unreadable_parts;
 use crate::ids::Index;
 use crate::model::own::Handover;
-use crate::model::{key, Autopilot, Key, Record};
-use crate::state::{invariants, LoadError, State};
+use crate::model::{Autopilot, Key, Record, key};
+use crate::state::{LoadError, State, invariants};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -26,7 +26,9 @@ pub enum ImportError {
     Store(#[from] StoreError),
     #[error("the source cannot be loaded: {0}")]
     State(#[from] LoadError),
-    #[error("the source has no applied index: it is not a master's store, or its master stopped while installing a snapshot")]
+    #[error(
+        "the source has no applied index: it is not a master's store, or its master stopped while installing a snapshot"
+    )]
     NoIndex,
     #[error("the source contains an unfinished import from {0}")]
     HalfImported(String),
@@ -262,12 +264,12 @@ fn shown(bytes: &[u8]) -> String {
 #[cfg(all(test, feature = "production"))]
 mod tests {
     use super::*;
-    use crate::env::tokio::production;
     use crate::env::BoxFuture;
+    use crate::env::tokio::production;
     use std::ops::Bound;
     use std::path::Path;
-    use std::sync::atomic::{AtomicUsize, Ordering};
     use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
 
     async fn store(dir: &Path, pairs: &[(&str, &str)]) -> Arc<dyn Store> {
         let store = production().storage.open(dir).await.unwrap();
@@ -377,9 +379,9 @@ mod tests {
             batch: Batch,
             durability: Durability,
         ) -> BoxFuture<'_, Result<(), StoreError>> {
-            let left =
-                self.writes_left
-                    .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
+            let left = self
+                .writes_left
+                .try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
             match left {
                 Ok(_) => self.disk.write(batch, durability),
                 Err(_) => Box::pin(async {

@@ -5,8 +5,8 @@
 //! and a mark keeps the leader from changing anything on the nodes until the records are compared
 //! with what they hold (`plan/adoption.rs`).
 
-use crate::env::storage::each_piece;
 use crate::env::View;
+use crate::env::storage::each_piece;
 use crate::limits::META_IDS_STAGGERED;
 use crate::model::key;
 use crate::model::{

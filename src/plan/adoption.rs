@@ -11,16 +11,16 @@ mod tests;
 mod volumes;
 
 pub use super::unrecorded::former_id;
-pub use running_id::with_wrong_id;
 #[doc(hidden)]
 pub use running_id::RunningId;
+pub use running_id::with_wrong_id;
 pub use sightings::{Group, Sighting};
 pub use volumes::{Decision, Doubt};
 
 use super::cluster::Cluster;
-use super::partition::{may_be_loading, Partition};
+use super::partition::{Partition, may_be_loading};
 use super::reports::NodeKey;
-use super::strays::{strays, unloaded_strays, Stray};
+use super::strays::{Stray, strays, unloaded_strays};
 use super::unrecorded::{is_unrecorded, own_id, record_of, recorded_ids, unrecorded, was_restored};
 use crate::capability;
 use crate::ids::{NodeId, PartitionId, VolumeId};
@@ -31,7 +31,7 @@ use crate::quorum::Quorum;
 use crate::state::State;
 use crate::wire::peer::Peer;
 use ranges::Fit;
-use sightings::{reports, Sightings};
+use sightings::{Sightings, reports};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use volumes::Held;
@@ -334,7 +334,7 @@ impl Making<'_> {
                 return;
             }
             (None, _, Some(volume)) if !volume.is_deleted() || !held.is_empty() => {
-                return self.partitions(volume, held)
+                return self.partitions(volume, held);
             }
             (None, ..) => return,
         };

@@ -228,7 +228,7 @@ pub fn has_room(cluster: &Cluster<'_>, mv: &Move) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::{data_addr, World};
+    use crate::world::{World, data_addr};
 
     #[test]
     fn a_disk_is_cleared_when_its_last_backup_is_no_longer_needed() {

@@ -7,7 +7,10 @@ use crate::state::State;
 use std::collections::BTreeMap;
 
 /// The paths of the disks that are dead, lost, or have too many replicas with I/O errors.
-pub fn disks<'a>(state: &State, report: &'a DataNodeReport) -> impl Iterator<Item = &'a str> {
+pub fn disks<'a>(
+    state: &State,
+    report: &'a DataNodeReport,
+) -> impl Iterator<Item = &'a str> + use<'a> {
     // A node lists a disk as bad from its first I/O error on.
     let threshold = state.settings.mark_disk_broken_threshold;
     let bad = report.bad_disk_stats.iter().filter(move |it| {

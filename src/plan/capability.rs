@@ -139,7 +139,8 @@ pub(crate) fn may_join<'a>(
     if !has_old_host {
         return STORAGE_CLASSES.require(cluster.reports, [to]);
     }
-    match kind == PartitionKind::Meta && !is_old(to) && !cluster.rules.legacy_media_type.is_valid() {
+    match kind == PartitionKind::Meta && !is_old(to) && !cluster.rules.legacy_media_type.is_valid()
+    {
         true => Err(ApiError::internal(
             "a copy from a v3.4.0 meta node needs a media type: set legacyDataMediaType and dataMediaType, and then restart the newer meta nodes",
         )),

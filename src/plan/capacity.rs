@@ -5,7 +5,7 @@ use crate::cluster::Cluster;
 use crate::eligibility::{Facts, Site};
 use crate::liveness::Liveness;
 use crate::model::{MediaType, PartitionKind};
-use crate::placement::{choose, machine, Demand, Selectors};
+use crate::placement::{Demand, Selectors, choose, machine};
 use crate::reports::sum;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
     use crate::limits::GIB;
     use crate::world::choices::for_all;
-    use crate::world::{data_addr, data_heartbeat, World};
+    use crate::world::{World, data_addr, data_heartbeat};
 
     /// Each node has 1,000 GiB, of which `heal` may fill 900.
     #[test]

@@ -6,10 +6,10 @@ use super::liveness::Liveness;
 use super::reports::Reports;
 use super::rules::Rules;
 use crate::ids::{NodeId, PartitionId, VolumeId};
-use crate::limits::{first_checked_a_second, CHECK_INTERVAL};
+use crate::limits::{CHECK_INTERVAL, first_checked_a_second};
 use crate::model::{DataPartition, PartitionKind, Volume};
 use crate::mutants::mutant;
-use crate::pieces::{is_large, Scope};
+use crate::pieces::{Scope, is_large};
 use crate::state::State;
 use imbl::ordmap::DiffItem;
 use std::collections::BTreeMap;
@@ -243,7 +243,7 @@ fn sweeps(moment: &Moment, reports: &Reports) -> bool {
 pub fn cannot_wait<'a>(
     moment: &'a Moment,
     reports: &Reports,
-) -> impl Fn(&DataPartition) -> bool + 'a {
+) -> impl Fn(&DataPartition) -> bool + use<'a> {
     let (sweeps, arrivals) = (sweeps(moment, reports), reports.arrivals.clone());
     // Restarts and moves count on clients to learn of an arrival in time.
     move |dp| {

@@ -75,7 +75,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// All storage nodes: the kind of their partitions, address and zone.
-    pub fn nodes(&self) -> impl Iterator<Item = (PartitionKind, &'a str, &'a str)> {
+    pub fn nodes(&self) -> impl Iterator<Item = (PartitionKind, &'a str, &'a str)> + use<'a> {
         let data = self
             .state
             .data_nodes

@@ -68,7 +68,10 @@ fn names_all_others(state: &State, dp: &DataPartition, addr: &str, finding: &Fin
     dp.hosts.iter().filter(|host| Some(*host) != new && !finding.nodes.contains(host)).eq([addr])
 }
 
-fn findings<'a>(state: &'a State, dp: &DataPartition) -> impl Iterator<Item = &'a Finding> {
+fn findings<'a>(
+    state: &'a State,
+    dp: &DataPartition,
+) -> impl Iterator<Item = &'a Finding> + use<'a> {
     state.damage.get(&dp.partition_id).into_iter().flat_map(|it| &it.findings)
 }
 
@@ -184,8 +187,8 @@ pub fn gained_replica_at(state: &State, id: PartitionId) -> Option<i64> {
     let mut unannounced = all().filter(|past| {
         pauses_appends(past) || (past.last.transfer.evidence.is_some() && may_be_back(past))
     });
-    Some(unannounced.next()?.ended)
-        .filter(|_| !mutant!("appends resume before clients know the new replica"))
+    let ended = unannounced.next()?.ended;
+    (!mutant!("appends resume before clients know the new replica")).then_some(ended)
 }
 
 /// How much longer clients may know the move's target as the host of an earlier replica.

@@ -4,10 +4,10 @@
 //! replica that has not reported to a new leader yet counts as its record says.
 
 use super::life::Life;
-use super::partition::{count_assessed, life_of};
 pub use super::partition::{
-    forbids_proto_0, leader, life, live_hosts, lost_its_leader, Assessment, Findings, ReplicaState,
+    Assessment, Findings, ReplicaState, forbids_proto_0, leader, life, live_hosts, lost_its_leader,
 };
+use super::partition::{count_assessed, life_of};
 use super::read_only::data_reason;
 use super::reports::{DataPartitionReports, DataReplica, Reports};
 use super::volume::Facts;

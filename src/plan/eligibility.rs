@@ -12,19 +12,19 @@ mod tests;
 pub use case::{Chooser, Facts, NewReplica, Room, Site};
 pub use judge::{Case, Force, Overrides, Rule};
 
-use crate::capability::{may_join, MOVES};
+use crate::capability::{MOVES, may_join};
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::liveness::Liveness;
 use crate::maintenance::is_in_maintenance;
 use crate::model::{DataNode, Duty, MediaType, PartitionKind, PartitionStatus};
 use crate::moves::drain;
 use crate::mutants::mutant;
-use crate::placement::{domain, machine, same_machine, ZoneMap};
+use crate::placement::{ZoneMap, domain, machine, same_machine};
 use crate::racks::RackLevel;
 use crate::reports::DataNodeReport;
 use crate::unrecorded::may_have_other_id;
 use crate::usable;
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 use crate::wire::report::DiskStat;
 use Force::{Binding, LastResort, Waived};
 
@@ -78,11 +78,7 @@ fn always(_: &Case<'_>) -> Force {
 
 /// As in v3.5.3, a request may name such a node.
 fn unless_named(case: &Case<'_>) -> Force {
-    if case.replica.chooser == Chooser::Request {
-        Waived
-    } else {
-        Binding
-    }
+    if case.replica.chooser == Chooser::Request { Waived } else { Binding }
 }
 
 static LIVENESS: Rule = Rule {
@@ -180,11 +176,7 @@ static OTHER_ID: Rule = Rule {
 static MAINTENANCE: Rule = Rule {
     is_broken: |case| is_in_maintenance(case.cluster, case.node.addr, case.node.zone),
     force: |case| {
-        if matches!(case.replica.chooser, Chooser::Duty(_)) {
-            Binding
-        } else {
-            LastResort
-        }
+        if matches!(case.replica.chooser, Chooser::Duty(_)) { Binding } else { LastResort }
     },
     text: |_| ApiError::internal("it is in maintenance, so other nodes are preferred"),
 };
@@ -209,11 +201,7 @@ pub(crate) static UNSTEADY: Rule = Rule {
             || cluster.reports.withdrawals.has_node(node.addr)
     },
     force: |case| {
-        if case.replica.chooser == Chooser::Duty(Duty::Balance) {
-            Binding
-        } else {
-            LastResort
-        }
+        if case.replica.chooser == Chooser::Duty(Duty::Balance) { Binding } else { LastResort }
     },
     text: |case| {
         ApiError::internal(match case.cluster.reports.flapping().get(case.node.addr) {

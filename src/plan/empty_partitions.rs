@@ -78,7 +78,7 @@ pub fn judge(cluster: &Cluster<'_>, partition: &MetaPartition) -> Frozen {
 mod tests {
     use super::*;
     use crate::wire::report::MetaPartitionReport;
-    use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
+    use crate::world::{World, meta_addr, meta_heartbeat, meta_report};
 
     /// A volume with five partitions of which the first holds an inode and the others none.
     fn world() -> (World, VolumeId, Vec<MetaPartition>) {

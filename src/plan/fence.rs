@@ -9,7 +9,7 @@
 
 use crate::capability::REPAIRING_FLAG;
 use crate::cluster::Cluster;
-use crate::copies::{hides_replica, renewal_secs, VIEWS_RENEWED_SECS};
+use crate::copies::{VIEWS_RENEWED_SECS, hides_replica, renewal_secs};
 use crate::local_clients;
 use crate::model::record::Extension;
 use crate::model::{DataPartition, Extra, InternedList, Move, PartitionKind, Phase};

@@ -86,7 +86,7 @@ fn sum<'a>(parts: impl Iterator<Item = &'a Findings>) -> Findings {
 mod tests {
     use super::*;
     use crate::data_partition::{check, check_volume};
-    use crate::world::{random, World};
+    use crate::world::{World, random};
 
     #[test]
     fn kept_findings_equal_a_full_check_and_cost_only_the_changed_pieces() {

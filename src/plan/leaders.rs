@@ -18,10 +18,10 @@ pub fn spread(cluster: &Cluster<'_>, nodes: &BTreeSet<String>) -> Vec<Transfer> 
     let mut led: BTreeMap<&str, Vec<PartitionId>> =
         nodes.iter().map(|addr| (addr.as_str(), Vec::new())).collect();
     for partition in cluster.state.meta_partitions.values() {
-        if let Some(addr) = leader(cluster, &**partition) {
-            if let Some(list) = led.get_mut(&*addr) {
-                list.push(partition.partition_id);
-            }
+        if let Some(addr) = leader(cluster, &**partition)
+            && let Some(list) = led.get_mut(&*addr)
+        {
+            list.push(partition.partition_id);
         }
     }
     let total: usize = led.values().map(Vec::len).sum();

@@ -7,14 +7,14 @@
 
 use crate::cluster::Cluster;
 use crate::copies::hides_replica;
-use crate::model::record::Extension;
 use crate::model::DataPartition;
+use crate::model::record::Extension;
 use crate::mutants::mutant;
 use crate::partition::live_hosts;
 use crate::state::State;
 use crate::volume::Facts;
 use crate::waits::Reason;
-use crate::writes::{takes_new_data, Budgets};
+use crate::writes::{Budgets, takes_new_data};
 use serde::{Deserialize, Serialize};
 
 const FASTEST_SELECTOR: &str = "kfaster";

@@ -6,7 +6,7 @@ use crate::model::{PartitionKind, QuietKind, Silence};
 use std::collections::BTreeSet;
 
 /// What operators need not be told of now.
-pub fn quiet<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a Silence> {
+pub fn quiet<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a Silence> + use<'a> {
     let now = cluster.wall_secs;
     cluster.state.quiets.values().map(|quiet| &**quiet).filter(move |quiet| quiet.until > now)
 }
@@ -40,7 +40,7 @@ pub fn maintained<'a>(cluster: &Cluster<'a>) -> BTreeSet<(PartitionKind, &'a str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::{data_addr, World};
+    use crate::world::{World, data_addr};
 
     #[test]
     fn maintenance_ends_with_its_time_and_does_not_count_while_another_node_is_silent() {

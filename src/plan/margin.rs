@@ -1,7 +1,7 @@
 //! How many nodes, racks and zones may fail before a partition is unavailable, or is lost.
 
 use super::cluster::Cluster;
-use super::partition::{lives, Partition};
+use super::partition::{Partition, lives};
 use crate::copies::is_complete;
 use crate::life::Life;
 use crate::model::{PartitionKind, Volume};
@@ -153,7 +153,7 @@ fn members<P: Partition>(partition: &P) -> usize {
 mod tests {
     use super::*;
     use crate::model::{DataPartition, MediaType};
-    use crate::world::{data_addr, data_report, World};
+    use crate::world::{World, data_addr, data_report};
 
     #[test]
     fn a_rack_that_all_writable_partitions_need_cannot_fail_without_downtime() {

@@ -1,10 +1,10 @@
 //! What a meta partition can do, and when the last one of a volume is split.
 
 use super::life::Life;
-use super::partition::{count_assessed, life_of};
 pub use super::partition::{
-    forbids_proto_0, leader, life, live_hosts, lost_its_leader, Assessment, Findings, ReplicaState,
+    Assessment, Findings, ReplicaState, forbids_proto_0, leader, life, live_hosts, lost_its_leader,
 };
+use super::partition::{count_assessed, life_of};
 use super::read_only::meta_reason;
 use super::reports::{MetaPartitionReports, MetaReplica, Reports};
 use super::usable::{meta_node_over_threshold, meta_node_writable};
@@ -15,7 +15,7 @@ use crate::model::{Freeze, MetaPartition, PartitionStatus, Volume};
 use crate::mutants::mutant;
 use crate::quorum::Quorum;
 use crate::state::State;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::sync::Arc;
 
 /// A volume must be older than this to be split by its counts, seconds.

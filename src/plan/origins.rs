@@ -7,7 +7,7 @@ use crate::copies::is_inherited;
 use crate::limits;
 use crate::model::{DataPartition, Ending, PartitionKind, Task};
 use crate::mutants::mutant;
-use crate::overdue::{has_copied, Overdue, Restart};
+use crate::overdue::{Overdue, Restart, has_copied};
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -418,7 +418,7 @@ pub(crate) fn has_copied(past: &PastMove) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::{data_addr, World};
+    use crate::world::{World, data_addr};
 
     fn restart(nodes: &[u64]) -> Restart {
         Restart {

@@ -4,7 +4,7 @@
 
 use super::cluster::{Cluster, Moment};
 use super::life::Life;
-use super::margin::{of_places, quorum, Margins};
+use super::margin::{Margins, of_places, quorum};
 use super::reports::{
     DataContents, DataTimes, MetaContents, MetaUsage, PartitionReports, Replica, Reports,
 };

@@ -8,9 +8,9 @@ use crate::cluster::Cluster;
 
 use crate::ids::NodeSetId;
 
+use crate::model::PartitionKind;
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::record::set_or;
-use crate::model::PartitionKind;
 use crate::names::compare;
 use crate::partition::Partition;
 use crate::state::State;

@@ -19,7 +19,7 @@ mod write_budget;
 
 use crate::ids::PartitionId;
 use crate::model::{ClusterValue, DataPartition, MediaType, PartitionKind, Volume};
-use crate::world::{data_addr, data_report, World};
+use crate::world::{World, data_addr, data_report};
 
 /// The data node at this position.
 fn node(at: usize) -> String {

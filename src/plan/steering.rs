@@ -7,9 +7,9 @@ use crate::cluster::Cluster;
 use crate::data_partition;
 use crate::model::{DataPartition, MediaType, PartitionStatus, Volume};
 use crate::mutants::mutant;
-use crate::placement::{choose_for, Demand, Selectors};
+use crate::placement::{Demand, Selectors, choose_for};
 use crate::slow::Steering;
-use crate::volume::{is_writable_soon, Facts};
+use crate::volume::{Facts, is_writable_soon};
 
 /// Writes are steered only while a volume has this many other writable partitions of the medium.
 pub const OTHERS_MIN: usize = 3;
@@ -81,7 +81,7 @@ fn of_medium<'a>(
     cluster: &Cluster<'a>,
     volume: &Volume,
     media: MediaType,
-) -> impl Iterator<Item = &'a DataPartition> {
+) -> impl Iterator<Item = &'a DataPartition> + use<'a> {
     let legacy = cluster.rules.legacy_media_type;
     let all = cluster.state.data_partitions_of_volume(volume.id).rev().map(|it| &**it);
     all.filter(move |it| !it.is_discard && it.effective_media_type(legacy) == media)

@@ -57,11 +57,7 @@ pub fn available(cluster: &Cluster<'_>, zone_name: &str) -> BTreeSet<StorageClas
 
 /// `cluster`, or the zones that resources are looked for in; part of the texts.
 pub fn scope(zone_name: &str) -> String {
-    if zone_name.is_empty() {
-        "cluster".to_owned()
-    } else {
-        format!("assigned zones({zone_name})")
-    }
+    if zone_name.is_empty() { "cluster".to_owned() } else { format!("assigned zones({zone_name})") }
 }
 
 /// Name of a class in texts.
@@ -173,7 +169,9 @@ pub fn of_new_volume(cluster: &Cluster<'_>, request: &Request) -> Result<Classes
     }
     if allowed.iter().filter(|class| class.is_replica()).collect::<BTreeSet<_>>().len() > 1 {
         if !request.cross_zone {
-            return Err(ApiError::param("more than one replica storageClass in request allowedStorageClass, but crossZone is false"));
+            return Err(ApiError::param(
+                "more than one replica storageClass in request allowedStorageClass, but crossZone is false",
+            ));
         }
         if cluster.rules.fault_domain {
             return Err(ApiError::param(

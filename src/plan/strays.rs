@@ -41,7 +41,7 @@ pub fn strays_on<'a>(
     cluster: &Cluster<'a>,
     kind: PartitionKind,
     addr: &'a str,
-) -> impl Iterator<Item = Stray<'a>> {
+) -> impl Iterator<Item = Stray<'a>> + use<'a> {
     let (data, meta) = match kind {
         PartitionKind::Data => (&cluster.data_node(addr).strays[..], &[][..]),
         PartitionKind::Meta => (&[][..], &cluster.meta_node(addr).strays[..]),
@@ -51,13 +51,15 @@ pub fn strays_on<'a>(
 }
 
 /// Those on all recorded nodes, of data partitions first.
-pub fn strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> {
+pub fn strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> + use<'a> {
     let cluster = *cluster;
     cluster.nodes().flat_map(move |(kind, addr, _)| strays_on(&cluster, kind, addr))
 }
 
 /// Those that meta nodes reported before a restart, and not since.
-pub(crate) fn unloaded_strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> {
+pub(crate) fn unloaded_strays<'a>(
+    cluster: &Cluster<'a>,
+) -> impl Iterator<Item = Stray<'a>> + use<'a> {
     let (cluster, kind) = (*cluster, PartitionKind::Meta);
     let nodes = cluster.state.meta_nodes.values().map(|node| node.addr.as_str());
     nodes.flat_map(move |addr| {
@@ -73,7 +75,7 @@ pub(crate) fn is_visitor(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str)
 }
 
 /// Those on nodes that are up, with or without a record.
-pub(crate) fn live_strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> {
+pub(crate) fn live_strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> + use<'a> {
     let cluster = *cluster;
     let is_up =
         move |it: &Stray<'_>| cluster.reports.liveness(it.of.0, it.on, cluster.now).is_active();

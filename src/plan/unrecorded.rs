@@ -5,10 +5,10 @@
 //! moved away. Where records were never lost, their absence says so.
 
 use super::cluster::Cluster;
-use super::partition::{leader, members, Partition};
-use super::strays::{live_strays, strays, strays_on, Stray};
+use super::partition::{Partition, leader, members};
+use super::strays::{Stray, live_strays, strays, strays_on};
 use crate::ids::{NodeId, PartitionId};
-use crate::limits::{ids_since_backup_max, IDS_LEFT_OUT, META_IDS_STAGGERED, NODE_LOADS_WITHIN};
+use crate::limits::{IDS_LEFT_OUT, META_IDS_STAGGERED, NODE_LOADS_WITHIN, ids_since_backup_max};
 use crate::model::{Counter, PartitionKey, PartitionKind};
 use crate::state::State;
 use crate::wire::peer::Peer;
@@ -36,7 +36,10 @@ pub fn counter_of(kind: PartitionKind) -> Counter {
 
 /// Every id that lost masters may have given. Each restore jumps by [`IDS_LEFT_OUT`], so ids lie at
 /// the beginning of such blocks. The last block is that of a restore from a later backup.
-pub fn ids_in_doubt(state: &State, kind: PartitionKind) -> impl Iterator<Item = PartitionId> {
+pub fn ids_in_doubt(
+    state: &State,
+    kind: PartitionKind,
+) -> impl Iterator<Item = PartitionId> + use<> {
     /// A counter that was set by hand must not make a reply of gigabytes.
     const BLOCKS_MAX: u64 = 16;
     let last = state.counter(counter_of(kind));
@@ -123,7 +126,7 @@ pub fn is_unrecorded(cluster: &Cluster<'_>, stray: &Stray<'_>) -> bool {
 }
 
 /// Those on nodes that are up.
-pub fn unrecorded<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> {
+pub fn unrecorded<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> + use<'a> {
     let cluster = *cluster;
     live_strays(&cluster).filter(move |stray| is_unrecorded(&cluster, stray))
 }
@@ -219,7 +222,9 @@ pub fn is_id_certain(cluster: &Cluster<'_>, id: NodeId, addr: &str) -> bool {
 }
 
 /// Recorded nodes that hold partitions by their records, and do not report.
-pub fn silent_hosts<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = (PartitionKind, &'a str)> {
+pub fn silent_hosts<'a>(
+    cluster: &Cluster<'a>,
+) -> impl Iterator<Item = (PartitionKind, &'a str)> + use<'a> {
     let cluster = *cluster;
     let holds = move |kind, addr| match kind {
         PartitionKind::Data => cluster.state.data_partition_count_on(addr) > 0,
@@ -235,7 +240,7 @@ pub fn ids_ahead(cluster: &Cluster<'_>) -> Vec<(Counter, u64)> {
     /// No restore has come so far: the report is wrong.
     const AHEAD_MAX: u64 = 100 * IDS_LEFT_OUT;
     let all = || strays(cluster).chain(live_strays(cluster));
-    let partitions = |kind| all().filter(move |it| it.of.0 == kind).map(|it| it.of.1 .0);
+    let partitions = |kind| all().filter(move |it| it.of.0 == kind).map(|it| it.of.1.0);
     let highest = |counter, ids: &mut dyn Iterator<Item = u64>| {
         let last = cluster.state.counter(counter);
         Some((counter, ids.filter(|id| (1..AHEAD_MAX).contains(&id.saturating_sub(last))).max()?))

@@ -84,7 +84,7 @@ mod tests {
     use crate::model::{MetaPartition, UidSpace};
     use crate::reports::apply_meta_heartbeat_sent_at;
     use crate::wire::report::{QuotaReportInfo, QuotaUsedInfo, UidReportSpaceInfo};
-    use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
+    use crate::world::{World, meta_addr, meta_heartbeat, meta_report};
 
     #[test]
     fn a_new_leader_lifts_a_limit_only_when_all_partitions_have_reported_in_time() {

@@ -1,9 +1,9 @@
 //! What a volume holds, when it is full, which partitions it gets automatically, and its deletion.
 
 use super::data_partition;
-use super::reports::{sum, MetaPartitionReports};
+use super::reports::{MetaPartitionReports, sum};
 use crate::cluster::Cluster;
-use crate::limits::{deletion_count_interval, GIB};
+use crate::limits::{GIB, deletion_count_interval};
 use crate::model::{DataPartition, MediaType, PartitionStatus, StorageClass, Volume, VolumeType};
 use crate::mutants::mutant;
 use crate::wire::report::StatOfStorageClass;
@@ -176,7 +176,10 @@ pub fn writable_by_media(cluster: &Cluster<'_>, volume: &Volume) -> BTreeMap<Med
 }
 
 /// The medium of each of them, the newest first.
-fn writable<'a>(cluster: &'a Cluster<'_>, volume: &Volume) -> impl Iterator<Item = MediaType> + 'a {
+fn writable<'a>(
+    cluster: &'a Cluster<'_>,
+    volume: &Volume,
+) -> impl Iterator<Item = MediaType> + use<'a> {
     let facts = Facts::of(cluster, volume);
     let all = cluster.state.data_partitions_of_volume(volume.id).rev().filter(|p| !p.is_discard);
     all.filter(move |p| {

@@ -1,6 +1,6 @@
 //! What work waits for, and how that is put to operators.
 
-use crate::autopilot::{explain, Obstacle};
+use crate::autopilot::{Obstacle, explain};
 use crate::ids::NodeSetId;
 use crate::model::{Brake, Duty, DutyMode};
 use crate::moves::settling::{ON_DISK_AFTER, ON_SLOW_DISK_AFTER};
@@ -350,83 +350,215 @@ impl fmt::Display for Reason {
         use Reason::*;
         match self {
             Retry { secs, why } => write!(f, "retrying within {secs} s: {why}"),
-            SortedByWeight => write!(f, "the move starts within {BEGIN_AFTER_SECS} s: moves requested together are sorted by weight"),
-            NextAttempt { secs, why } | NextSearch { secs, why } => write!(f, "retrying the move in {secs} s: {why}"),
+            SortedByWeight => write!(
+                f,
+                "the move starts within {BEGIN_AFTER_SECS} s: moves requested together are sorted by weight"
+            ),
+            NextAttempt { secs, why } | NextSearch { secs, why } => {
+                write!(f, "retrying the move in {secs} s: {why}")
+            }
             NextTarget { secs, why } => write!(f, "retrying on another node in {secs} s: {why}"),
-            NewMasterLeader => write!(f, "the master leader has just changed: waiting for all hosts to report"),
+            NewMasterLeader => {
+                write!(f, "the master leader has just changed: waiting for all hosts to report")
+            }
             Election => write!(f, "the raft group is electing a leader"),
-            LateReopening => write!(f, "an earlier request to allow appends again may still be in flight"),
-            LateAddition { node } => write!(f, "an earlier request to add {node} may still be in flight"),
-            LateRemoval { node } => write!(f, "a previous leader may have requested the removal of {node}"),
-            MemberDisputed { node } => write!(f, "the replicas disagree whether {node} is a raft member: waiting for their next reports"),
-            ViewsLackFence { secs } => write!(f, "the copy starts in {secs} s, once clients have stopped appending: a node is older than v3.5.2"),
-            ViewsLackTarget { from, to, secs } => write!(f, "{from} will be removed in {secs} s, once all clients know about {to}"),
-            ViewsHaveTarget { to, secs } => write!(f, "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"),
-            OutdatedReport { node } => write!(f, "the leader is behind: waiting for a current report of {node}"),
-            PrimingTurn { to } => write!(f, "the disk on {to} is short of space, so its new replicas start in turn"),
-            Flush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk", ON_DISK_AFTER.as_secs()),
-            SlowFlush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk, because the old disk has no room for a backup", ON_SLOW_DISK_AFTER.as_secs()),
-            AppendsPaused => write!(f, "it takes no appends for about two minutes after a move, until all clients know its hosts"),
+            LateReopening => {
+                write!(f, "an earlier request to allow appends again may still be in flight")
+            }
+            LateAddition { node } => {
+                write!(f, "an earlier request to add {node} may still be in flight")
+            }
+            LateRemoval { node } => {
+                write!(f, "a previous leader may have requested the removal of {node}")
+            }
+            MemberDisputed { node } => write!(
+                f,
+                "the replicas disagree whether {node} is a raft member: waiting for their next reports"
+            ),
+            ViewsLackFence { secs } => write!(
+                f,
+                "the copy starts in {secs} s, once clients have stopped appending: a node is older than v3.5.2"
+            ),
+            ViewsLackTarget { from, to, secs } => {
+                write!(f, "{from} will be removed in {secs} s, once all clients know about {to}")
+            }
+            ViewsHaveTarget { to, secs } => write!(
+                f,
+                "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"
+            ),
+            OutdatedReport { node } => {
+                write!(f, "the leader is behind: waiting for a current report of {node}")
+            }
+            PrimingTurn { to } => {
+                write!(f, "the disk on {to} is short of space, so its new replicas start in turn")
+            }
+            Flush { to } => write!(
+                f,
+                "the copy is correct; {to} gets {} s to write it to disk",
+                ON_DISK_AFTER.as_secs()
+            ),
+            SlowFlush { to } => write!(
+                f,
+                "the copy is correct; {to} gets {} s to write it to disk, because the old disk has no room for a backup",
+                ON_SLOW_DISK_AFTER.as_secs()
+            ),
+            AppendsPaused => write!(
+                f,
+                "it takes no appends for about two minutes after a move, until all clients know its hosts"
+            ),
             Backoff { secs } => write!(f, "waiting {} after the previous move", age(*secs)),
-            NodeMayReturn { secs } => write!(f, "the autopilot declares it lost unless it is back within {}, and then rebuilds the replicas that it can", age(*secs)),
+            NodeMayReturn { secs } => write!(
+                f,
+                "the autopilot declares it lost unless it is back within {}, and then rebuilds the replicas that it can",
+                age(*secs)
+            ),
             LatePacket => write!(f, "a packet from an earlier request may still be in flight"),
             LateCopy => write!(f, "the last copy request may still be running"),
 
-            SourceDown { from } => write!(f, "{from} is down: it will be removed first unless it is back within {} s", BACK_WITHIN.as_secs()),
-            TargetDown { to } => write!(f, "{to} is down: start it, or it will be abandoned after a timeout"),
-            VerifiedTargetDown { from, to } => write!(f, "target {to} is down: {from} is kept unless the target comes back"),
+            SourceDown { from } => write!(
+                f,
+                "{from} is down: it will be removed first unless it is back within {} s",
+                BACK_WITHIN.as_secs()
+            ),
+            TargetDown { to } => {
+                write!(f, "{to} is down: start it, or it will be abandoned after a timeout")
+            }
+            VerifiedTargetDown { from, to } => {
+                write!(f, "target {to} is down: {from} is kept unless the target comes back")
+            }
             NoReport { to } => write!(f, "waiting for a report from {to}"),
             NotAvailable { to } => write!(f, "waiting for {to} to report its replica as available"),
             NoLeader => write!(f, "the raft group has no leader: start its other nodes"),
-            SilentLeader => write!(f, "the partition's raft leader is unresponsive: it must report before another node is tried"),
+            SilentLeader => write!(
+                f,
+                "the partition's raft leader is unresponsive: it must report before another node is tried"
+            ),
             NoCandidate => write!(f, "the partition has no replica that can become leader"),
             SourceLeads { from } => write!(f, "{from} still leads: start the dead replica's node"),
             NoCompleteSource => write!(f, "no complete old replica is up: start their nodes"),
-            TooFewSources => write!(f, "too few old replicas are up to verify the new one: start their nodes"),
-            NoQuorumToRollBack { to } => write!(f, "the raft group cannot remove {to} without a quorum: start the other nodes"),
+            TooFewSources => {
+                write!(f, "too few old replicas are up to verify the new one: start their nodes")
+            }
+            NoQuorumToRollBack { to } => write!(
+                f,
+                "the raft group cannot remove {to} without a quorum: start the other nodes"
+            ),
             MayNotLeave { node, why } => write!(f, "{node} cannot be removed yet: {why}"),
             MayNotJoin { why } | NoTarget { why } => f.write_str(why),
             LeftoverNodeDown => write!(f, "the node is down"),
-            MembersUnknown => write!(f, "no host has reported the raft members yet; nodes older than v3.5.2 may need an upgrade"),
+            MembersUnknown => write!(
+                f,
+                "no host has reported the raft members yet; nodes older than v3.5.2 may need an upgrade"
+            ),
 
-            Reserved { why } => write!(f, "other new replicas reserve disk space for a moment: {why}"),
+            Reserved { why } => {
+                write!(f, "other new replicas reserve disk space for a moment: {why}")
+            }
 
             Paused => write!(f, "paused: request the decommission again to resume it"),
             OldNode { why } => f.write_str(why),
             Upgrade => f.write_str(UPGRADE_FIRST),
-            OnlyVersion { from } => write!(f, "{from} may have the only correct version of an extent, by a finding (cfs-master ctl scrub --status) or by its reported size"),
-            DutyNotOn { duty, mode } => write!(f, "{0} is set to {1}; to enable it: cfs-master ctl autopilot set {0} on", duty.text(), mode.text()),
+            OnlyVersion { from } => write!(
+                f,
+                "{from} may have the only correct version of an extent, by a finding (cfs-master ctl scrub --status) or by its reported size"
+            ),
+            DutyNotOn { duty, mode } => write!(
+                f,
+                "{0} is set to {1}; to enable it: cfs-master ctl autopilot set {0} on",
+                duty.text(),
+                mode.text()
+            ),
 
             DutyHeld { duty, brake } => write!(f, "{} is held: {}", duty.text(), explain(*brake)),
-            NodeHeld { node, brake } => write!(f, "{}; if it is lost: cfs-master ctl autopilot approve {node}", explain(*brake)),
+            NodeHeld { node, brake } => write!(
+                f,
+                "{}; if it is lost: cfs-master ctl autopilot approve {node}",
+                explain(*brake)
+            ),
             Obstacle(obstacle) => f.write_str(obstacle.text()),
 
-            Copying { to, done, all } => write!(f, "{to} copies: {} of {} MiB", done >> 20, all >> 20),
-            Verifying { to, done, all } => write!(f, "{to} is being verified: {} of {} MiB", done >> 20, all >> 20),
-            Crcs { bytes } => write!(f, "waiting for the nodes to compute the CRCs of {} MiB, which they do 10 minutes after a copy", bytes >> 20),
-            Comparing { done, all } => write!(f, "the replicas are being compared: {} of {} MiB", done >> 20, all >> 20),
-            Scrub => write!(f, "the other hosts have restarted, and may have lost overwrites: the partition is scrubbed first"),
-            LeftoverOn { node } => write!(f, "the replica from the previous attempt is being deleted on {node}"),
-            LeftoverInZone => write!(f, "an earlier replica in the same zone is still being deleted"),
+            Copying { to, done, all } => {
+                write!(f, "{to} copies: {} of {} MiB", done >> 20, all >> 20)
+            }
+            Verifying { to, done, all } => {
+                write!(f, "{to} is being verified: {} of {} MiB", done >> 20, all >> 20)
+            }
+            Crcs { bytes } => write!(
+                f,
+                "waiting for the nodes to compute the CRCs of {} MiB, which they do 10 minutes after a copy",
+                bytes >> 20
+            ),
+            Comparing { done, all } => {
+                write!(f, "the replicas are being compared: {} of {} MiB", done >> 20, all >> 20)
+            }
+            Scrub => write!(
+                f,
+                "the other hosts have restarted, and may have lost overwrites: the partition is scrubbed first"
+            ),
+            LeftoverOn { node } => {
+                write!(f, "the replica from the previous attempt is being deleted on {node}")
+            }
+            LeftoverInZone => {
+                write!(f, "an earlier replica in the same zone is still being deleted")
+            }
             Leftover { why } => write!(f, "an earlier replica is still being deleted: {why}"),
-            NodeLimit { node, used } => write!(f, "{node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl node set {node} --copies N"),
-            DiskLimit { node, disk, used } => write!(f, "{disk} on {node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl settings set DecommissionFirstHostDiskParallelLimit N"),
-            VolumeLimit { repaired, all } => write!(f, "{repaired} of the volume's {all} data partitions are being repaired, which is the limit"),
-            LocalClientsAndRestart => write!(f, "it starts after the restart of a data node, once the clients on data nodes' machines write elsewhere"),
-            LocalClients { secs } => write!(f, "it starts in {secs} s, once the clients on data nodes' machines write elsewhere"),
-            WriteBudget { moving: 0 } => write!(f, "clients need this partition for writes until they can use others again after a move or restart"),
-            WriteBudget { moving } => write!(f, "clients need this partition for writes while {moving} of the volume's data partitions are being moved"),
-            SetLimit { set, used } => write!(f, "node set {set} is at its limit with {used} concurrent moves; to raise it: cfs-master ctl settings set DecommissionLimit N"),
-            CopyLimit => write!(f, "its source or its targets are at their limit of concurrent copies; to raise it: cfs-master ctl autopilot set --node-copies N --disk-copies N"),
-            Displaced { by, actor } => write!(f, "move {by} ({actor}) goes first; then this move is queued again"),
+            NodeLimit { node, used } => write!(
+                f,
+                "{node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl node set {node} --copies N"
+            ),
+            DiskLimit { node, disk, used } => write!(
+                f,
+                "{disk} on {node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl settings set DecommissionFirstHostDiskParallelLimit N"
+            ),
+            VolumeLimit { repaired, all } => write!(
+                f,
+                "{repaired} of the volume's {all} data partitions are being repaired, which is the limit"
+            ),
+            LocalClientsAndRestart => write!(
+                f,
+                "it starts after the restart of a data node, once the clients on data nodes' machines write elsewhere"
+            ),
+            LocalClients { secs } => write!(
+                f,
+                "it starts in {secs} s, once the clients on data nodes' machines write elsewhere"
+            ),
+            WriteBudget { moving: 0 } => write!(
+                f,
+                "clients need this partition for writes until they can use others again after a move or restart"
+            ),
+            WriteBudget { moving } => write!(
+                f,
+                "clients need this partition for writes while {moving} of the volume's data partitions are being moved"
+            ),
+            SetLimit { set, used } => write!(
+                f,
+                "node set {set} is at its limit with {used} concurrent moves; to raise it: cfs-master ctl settings set DecommissionLimit N"
+            ),
+            CopyLimit => write!(
+                f,
+                "its source or its targets are at their limit of concurrent copies; to raise it: cfs-master ctl autopilot set --node-copies N --disk-copies N"
+            ),
+            Displaced { by, actor } => {
+                write!(f, "move {by} ({actor}) goes first; then this move is queued again")
+            }
             Moves { count, first } => {
                 let plural = if *count == 1 { "" } else { "s" };
-                write!(f, "{count} move{plural} waiting; for the cause: cfs-master ctl why move {first}")
+                write!(
+                    f,
+                    "{count} move{plural} waiting; for the cause: cfs-master ctl why move {first}"
+                )
             }
-            Drain { node, disk } => write!(f, "waiting for the drain of {disk} on {node}; to drain more at a time: cfs-master ctl settings set DecommissionDiskLimit N"),
+            Drain { node, disk } => write!(
+                f,
+                "waiting for the drain of {disk} on {node}; to drain more at a time: cfs-master ctl settings set DecommissionDiskLimit N"
+            ),
             Queued => write!(f, "it is queued"),
-            NodeLost => write!(f, "the autopilot has given it up, and rebuilds the replicas that it can"),
-            LeftoverInUse => write!(f, "the node is a host of the partition, or its move deletes the replica"),
+            NodeLost => {
+                write!(f, "the autopilot has given it up, and rebuilds the replicas that it can")
+            }
+            LeftoverInUse => {
+                write!(f, "the node is a host of the partition, or its move deletes the replica")
+            }
         }
     }
 }

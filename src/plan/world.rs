@@ -3,7 +3,7 @@
 pub mod choices;
 
 use super::cluster::{Cluster, Moment};
-use super::reports::{apply_data_heartbeat, apply_meta_heartbeat, Change, Repeats, Reports};
+use super::reports::{Change, Repeats, Reports, apply_data_heartbeat, apply_meta_heartbeat};
 use super::rules::Rules;
 use crate::go::List;
 use crate::ids::{NodeId, NodeSetId, PartitionId, VolumeId};

@@ -6,7 +6,7 @@
 use crate::autopilot::Kept;
 use crate::changed::postponement;
 use crate::cluster::Cluster;
-use crate::copies::{ended_within, pauses_appends, VIEWS_RENEWED_SECS};
+use crate::copies::{VIEWS_RENEWED_SECS, ended_within, pauses_appends};
 use crate::fence::Fence;
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{DataPartition, Duty, Move, PartitionKind, PastMove, Phase, Volume};
@@ -17,7 +17,7 @@ use crate::partition::has_unheard_hosts;
 use crate::reports::arrivals::CLIENTS_KNOW_AFTER;
 use crate::reports::lag::PROLONGED_MAX;
 use crate::steering::is_avoided;
-use crate::volume::{is_writable_soon, Facts};
+use crate::volume::{Facts, is_writable_soon};
 use crate::waits::Reason;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};

@@ -2,8 +2,8 @@
 
 use super::placement::{domain, excluded_zones, zone_exists};
 use crate::cluster::Cluster;
-use crate::model::topology::DEFAULT_ZONE;
 use crate::model::Volume;
+use crate::model::topology::DEFAULT_ZONE;
 use crate::wire::reply::ApiError;
 
 /// The zone name that the volume is to have: its own, or `default` for one that names none and

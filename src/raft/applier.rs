@@ -10,8 +10,8 @@ use crate::env::{Env, StoreError, TaskHandle};
 use crate::ids::Index;
 use crate::limits;
 use crate::mutants::mutant;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::{mpsc, oneshot};
 
 /// Where the outcome of an entry goes.

@@ -13,7 +13,7 @@
 //! * Otherwise it **waits**: for masters that do not answer, or to be removed and added again when
 //!   it is known with another disk.
 
-use super::hello::{ask, Identity};
+use super::hello::{Identity, ask};
 use super::message::{HelloReply, Standing};
 use super::{Member, Membership, Options};
 use crate::env::{Env, Mono};

@@ -11,7 +11,7 @@ use super::heartbeats::Heartbeats;
 use super::hello::{Identity, Own};
 use super::listener::Incoming;
 use super::log::Log;
-use super::message::{is_request, Envelope, Hello};
+use super::message::{Envelope, Hello, is_request};
 use super::outgoing::Outgoing;
 use super::propose::{PendingChange, Proposal, Waiter};
 use super::reads::Reads;
@@ -286,7 +286,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             Input::Tick => self.tick()?,
             Input::Done(Some(done)) => self.take_done(done)?,
             Input::Done(None) => {
-                return Err(Stopped::Failed("the state machine task has exited".into()))
+                return Err(Stopped::Failed("the state machine task has exited".into()));
             }
             Input::Event(event) => self.take_event(event),
             Input::Incoming(Incoming::Message(envelope)) => self.take_message(*envelope),

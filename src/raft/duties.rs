@@ -170,14 +170,13 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             let (id, addr, port, group) =
                 (*id, member.addr.clone(), self.options.replica_port, self.membership.group);
             self.env.spawn("raft hello", async move {
-                if let Ok(reply) = ask(&env, &identity, &addr, port).await {
-                    if reply.id == id.0
-                        && reply.group.is_none_or(|theirs| theirs == group)
-                        && identity.accepts_version(&reply)
-                    {
-                        // Raft may have ended meanwhile.
-                        let _ = events.send(Event::Met { id, incarnation: reply.incarnation });
-                    }
+                if let Ok(reply) = ask(&env, &identity, &addr, port).await
+                    && reply.id == id.0
+                    && reply.group.is_none_or(|theirs| theirs == group)
+                    && identity.accepts_version(&reply)
+                {
+                    // Raft may have ended meanwhile.
+                    let _ = events.send(Event::Met { id, incarnation: reply.incarnation });
                 }
             });
         }

@@ -4,7 +4,7 @@
 use super::connection::{dial, read_frame, write_frame};
 use super::frame::Frame;
 use super::message::Claim;
-use super::{hello, Raft};
+use super::{Raft, hello};
 use crate::env::{BoxFuture, Mono};
 use bytes::Bytes;
 use std::io;

@@ -1,10 +1,10 @@
 //! A channel whose receiver sleeps until enough has come. To wake a task for each item would cost
 //! more than the item.
 
-use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::Arc;
-use tokio::sync::mpsc;
+use std::sync::atomic::{AtomicIsize, Ordering};
 use tokio::sync::Notify;
+use tokio::sync::mpsc;
 
 pub struct Sender<T> {
     items: mpsc::UnboundedSender<T>,

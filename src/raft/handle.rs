@@ -3,7 +3,7 @@
 use super::applier::Reply;
 use super::course::Guess;
 use super::draft::{Draft, Proposed};
-use super::hello::{ask, Identity};
+use super::hello::{Identity, ask};
 use super::reader::{Leading, Promise};
 use super::reads::Read;
 use super::{Change, Membership, MembershipError, ProposeError, Refusal, Role, Status, Stopped};
@@ -14,10 +14,10 @@ use crate::mutants::mutant;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::future::Future;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot, watch, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
 /// A handle on this master's raft; clones are the same raft.
 pub struct Raft<O> {
@@ -258,10 +258,12 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
                 .await
             {
                 Ok(reply) if reply.id != id.0 => {
-                    return Err(MembershipError::OtherMaster { addr, id: MasterId(reply.id) }.into())
+                    return Err(
+                        MembershipError::OtherMaster { addr, id: MasterId(reply.id) }.into()
+                    );
                 }
                 Ok(reply) if reply.group.is_some_and(|theirs| theirs != group) => {
-                    return Err(MembershipError::OtherGroup(id).into())
+                    return Err(MembershipError::OtherGroup(id).into());
                 }
                 Ok(reply) => {
                     self.shared.identity.accepts_version(&reply).then_some(reply.incarnation)

@@ -58,7 +58,7 @@ pub use handle::Raft;
 pub use log::Tail;
 pub use membership::{Change, Member, Membership, MembershipError};
 pub use reader::Reader;
-pub use start::{start, start_with, StartError};
+pub use start::{StartError, start, start_with};
 pub use status::{MemberStatus, Progress, Role, State, Status};
 pub use trust::Access;
 

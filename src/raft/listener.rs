@@ -7,7 +7,7 @@ use super::connection::{read_frame, write_frame};
 use super::errands::Errands;
 use super::frame::Frame;
 use super::hello::Identity;
-use super::message::{is_sound, Claim, Envelope, Hello, HelloReply, Standing};
+use super::message::{Claim, Envelope, Hello, HelloReply, Standing, is_sound};
 use super::snapshot::{self, Received};
 use super::trust::Trust;
 use crate::env::{Env, Listener, Stream};
@@ -17,7 +17,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::BufReader;
-use tokio::sync::{mpsc, watch, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 /// Input for the driver from other masters.
 pub enum Incoming {

@@ -1,6 +1,6 @@
 //! The library's own log lines, handed on to `tracing`.
 
-use slog::{Drain, Key, Level, Logger, Never, OwnedKVList, Record, Serializer, KV};
+use slog::{Drain, KV, Key, Level, Logger, Never, OwnedKVList, Record, Serializer};
 use std::fmt::{self, Write};
 
 /// A logger for the library.

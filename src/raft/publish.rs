@@ -6,8 +6,8 @@ use super::{Member, MemberStatus, Progress, Role, State, Status};
 use crate::env::Mono;
 use crate::ids::{Index, MasterId, Term};
 use raft::{ProgressState, StateRole, Storage};
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 impl<O: Clone + Send + Sync + 'static> Driver<O> {
     fn state(&self) -> State {

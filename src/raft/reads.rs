@@ -4,7 +4,7 @@
 use super::Refusal;
 use crate::ids::Index;
 use std::collections::BTreeMap;
-use tokio::sync::{oneshot, OwnedSemaphorePermit};
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 pub struct Read {
     /// The commit index that a quorum has confirmed for it already.

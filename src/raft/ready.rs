@@ -5,7 +5,7 @@
 use super::applier::{Committed, Work};
 use super::driver::{Driver, Event};
 use super::log::Point;
-use super::message::{is_request, Envelope};
+use super::message::{Envelope, is_request};
 use super::{Change, Entry, Membership, Payload, ProposeError, Refusal, Stopped};
 use crate::env::storage::Pair;
 use crate::env::{Batch, Durability, StoreError};

@@ -4,9 +4,9 @@
 use super::connection::{dial, read_frame, write_frame};
 use super::frame::Frame;
 use super::hello::Identity;
-use super::message::{is_sound, Envelope, PairRecord, SnapshotBegin, SnapshotEnd, SnapshotPairs};
-use crate::env::storage::Pair;
+use super::message::{Envelope, PairRecord, SnapshotBegin, SnapshotEnd, SnapshotPairs, is_sound};
 use crate::env::Env;
+use crate::env::storage::Pair;
 use crate::limits;
 use crate::mutants::mutant;
 use std::io;

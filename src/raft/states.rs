@@ -93,7 +93,9 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             for (id, index) in
                 others.iter().filter(|(id, _)| !self.states.outvoted.contains_key(id))
             {
-                tracing::error!("master {id} has diverged from the majority at index {index}: it will be sent a snapshot. Check its disk");
+                tracing::error!(
+                    "master {id} has diverged from the majority at index {index}: it will be sent a snapshot. Check its disk"
+                );
             }
             self.states.outvoted = others;
         }

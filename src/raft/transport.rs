@@ -15,7 +15,7 @@ use std::io;
 use std::pin::pin;
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
-use tokio::sync::{mpsc, Notify};
+use tokio::sync::{Notify, mpsc};
 
 /// Frames written at a time, bytes, unless a single one is larger.
 const WRITE_BYTES: usize = 1 << 20;

@@ -5,15 +5,15 @@
 //! master that is new or far behind is never locked out. It does not stop a party that can read or
 //! redirect the traffic between masters: TLS does.
 
-use super::hello::{ask_about, Identity};
+use super::hello::{Identity, ask_about};
 use super::message::Claim;
 use crate::env::Env;
 use crate::ids::MasterId;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// Who may talk to this master's raft.
 #[derive(Clone)]
@@ -73,10 +73,10 @@ impl Trust {
         let members = self.identity.members();
         let addr = members.get(&MasterId(claim.id)).cloned();
         let addr = addr.or_else(|| self.identity.configured().remove(&MasterId(claim.id)));
-        if let Some(addr) = &addr {
-            if ask(addr.clone()).await.is_some_and(|reply| reply.confirms) {
-                return true;
-            }
+        if let Some(addr) = &addr
+            && ask(addr.clone()).await.is_some_and(|reply| reply.confirms)
+        {
+            return true;
         }
         // It may have joined, or moved, while this master was away.
         let is_other = |id: &MasterId| id.0 != claim.id && *id != self.identity.id;

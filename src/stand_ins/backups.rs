@@ -1,9 +1,9 @@
 //! What a data node keeps of a replica that it was told to delete by force.
 
+use super::Fleet;
 use super::fleet::{Kind, Node, Part, State};
 use super::harm::Cause;
 use super::replica::{Replica, SECOND};
-use super::Fleet;
 use crate::go::duration;
 use crate::ids::PartitionId;
 use crate::wire::report::BackupDataPartitionInfo;

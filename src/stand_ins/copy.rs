@@ -1,10 +1,10 @@
 //! A replica copies the length that it lacks from another one. A piece is read from the source, is
 //! in flight for a while, and then lands on whatever the replica has by then.
 
-use super::extent::{is_tiny, PAGE};
+use super::extent::{PAGE, is_tiny};
 use super::fleet::{Fleet, State};
 use super::harm::{Cause, Harm};
-use super::replica::{Replica, LISTED_AFTER};
+use super::replica::{LISTED_AFTER, Replica};
 use crate::env::Env;
 use crate::wire::request::RepairExtentsRequest;
 use std::ops::Range;

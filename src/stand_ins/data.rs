@@ -1,7 +1,7 @@
 //! The packets by which clients and other nodes read and write a data replica.
 
-use super::deletions::{is_beyond_end, BEYOND_END};
-use super::extent::{is_tiny, Extent, FILE_BYTES_MAX};
+use super::deletions::{BEYOND_END, is_beyond_end};
+use super::extent::{Extent, FILE_BYTES_MAX, is_tiny};
 use super::fleet::{Kind, State};
 use super::replica::{Entry, FIRST_EXTENT, LISTED_AFTER, SECOND};
 use crate::wire::opcode::Opcode;
@@ -275,7 +275,7 @@ fn delete(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Repli
         state.group(pid).unfinished.retain(|(it, _)| *it != place);
         match deleted {
             Err((code, text)) if code == BEYOND_END.0 && !is_own => {
-                return Ok(vec![packet.reply(code, text.into())])
+                return Ok(vec![packet.reply(code, text.into())]);
             }
             deleted => deleted?,
         }

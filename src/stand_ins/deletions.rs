@@ -1,6 +1,6 @@
 //! Deletions of extents. They go to each host that the sender knows, and can stop halfway.
 
-use super::data::{Refusal, NO_PARTITION};
+use super::data::{NO_PARTITION, Refusal};
 use super::extent::is_tiny;
 use super::fleet::State;
 use super::replica::{Extents, SECOND};

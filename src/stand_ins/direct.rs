@@ -3,7 +3,7 @@
 
 use super::fleet::{Fleet, Kind, Mishap, Node, Part, State};
 use super::replica::Entry;
-use super::report::{data_partition, heartbeat, leads, memory, DISKS};
+use super::report::{DISKS, data_partition, heartbeat, leads, memory};
 use crate::go::json;
 use crate::ids::PartitionId;
 use crate::wire::peer::Peer;

@@ -3,14 +3,14 @@
 use super::backups::Former;
 use super::files::Files;
 use super::replica::{Group, Replica};
-use super::report::{leads, Said};
+use super::report::{Said, leads};
 use super::serve::Server;
 use crate::env::Env;
 use crate::wire::peer::Peer;
 use crate::wire::release::Release;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -401,11 +401,7 @@ impl Fleet {
     /// Nodes that are down. `masters` are the addresses of their HTTP services.
     pub fn new(masters: Vec<String>, shape: &Shape, options: FleetOptions) -> Arc<Self> {
         let zone = |n: usize| {
-            if shape.zones > 1 {
-                format!("z{}", n % shape.zones + 1)
-            } else {
-                "default".to_owned()
-            }
+            if shape.zones > 1 { format!("z{}", n % shape.zones + 1) } else { "default".to_owned() }
         };
         let net = shape.net;
         let data = (0..shape.data).map(|n| {

@@ -8,7 +8,7 @@ use crate::wire::release::Release;
 use crate::wire::result_code::ResultCode;
 use bytes::Bytes;
 use serde::Deserialize;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 const GIB: u64 = 1 << 30;
 /// An older heartbeat was overtaken by several others.

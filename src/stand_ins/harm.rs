@@ -1,6 +1,6 @@
 //! Faults that damage one data replica, or the next copy of a partition.
 
-use super::extent::{is_tiny, PAGE};
+use super::extent::{PAGE, is_tiny};
 use super::fleet::Fleet;
 use super::writes::Damage;
 use serde::{Deserialize, Serialize};

@@ -2,13 +2,13 @@
 //! while. They keep no state.
 
 use super::http;
-use super::{packets, Fleet};
+use super::{Fleet, packets};
 use crate::env::{Env, Listener};
 use crate::wire::opcode::Opcode;
 use crate::wire::result_code::ResultCode;
 use ::http::Method;
 use bytes::Bytes;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;

@@ -138,10 +138,11 @@ impl Fleet {
                 }
                 return;
             }
-            if let Err(Failure::Refused(why)) = reply {
-                if kind == Kind::Data && why.contains(FINAL_REFUSAL) {
-                    self.breach(addr, format!("the process exits permanently because of {why:?}"));
-                }
+            if let Err(Failure::Refused(why)) = reply
+                && kind == Kind::Data
+                && why.contains(FINAL_REFUSAL)
+            {
+                self.breach(addr, format!("the process exits permanently because of {why:?}"));
             }
             env.sleep(REGISTER_AGAIN).await;
         }

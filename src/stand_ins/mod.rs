@@ -36,7 +36,7 @@ mod v3_6;
 mod writes;
 
 pub use direct::{Call, Heartbeat};
-pub use files::{Order, LIMITED_VOLUME, UID};
+pub use files::{LIMITED_VOLUME, Order, UID};
 pub use fleet::{
     Breach, Deletion, Fleet, FleetOptions, Kind, LogEntry, Mishap, NodeView, Part, Shape,
 };

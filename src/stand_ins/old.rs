@@ -1,7 +1,7 @@
 //! Nodes of older releases: the keys that they post, and since v3.4.0 what their replicas do.
 
 use super::fleet::{Fleet, Node, State};
-use crate::wire::release::{Release, HEARTBEAT_KEYS};
+use crate::wire::release::{HEARTBEAT_KEYS, Release};
 use bytes::Bytes;
 use serde_json::{Map, Value};
 

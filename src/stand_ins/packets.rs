@@ -1,7 +1,7 @@
 //! Reads and writes packets on a stream, as a node does.
 
 use crate::env::Stream;
-use crate::nodes::exchange::{read_packet, ExchangeError};
+use crate::nodes::exchange::{ExchangeError, read_packet};
 use crate::wire::packet::Packet;
 use std::io;
 use tokio::io::AsyncWriteExt;

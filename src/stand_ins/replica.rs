@@ -4,7 +4,7 @@
 //! member that lacks its beginning gets a snapshot without any data. A new replica starts raft by a
 //! timer, and what it applies before it has an extent is lost.
 
-use super::extent::{is_tiny, Crc, Extent, PAGE};
+use super::extent::{Crc, Extent, PAGE, is_tiny};
 use super::fleet::{Kind, Part, State};
 use super::harm::{Cause, Harm};
 use super::power::Undo;
@@ -176,7 +176,7 @@ impl Replica {
     }
 
     /// The pages that the entries which it has not passed will overwrite.
-    pub(super) fn pending<'a>(&self, group: &'a Group) -> impl Iterator<Item = Page> + 'a {
+    pub(super) fn pending<'a>(&self, group: &'a Group) -> impl Iterator<Item = Page> + use<'a> {
         let done = self.passed.checked_sub(group.cut).map_or(usize::MAX, |it| it as usize);
         group.entries.iter().skip(done).filter_map(|entry| match entry {
             Entry::Overwrite { extent, offset, .. } => Some((*extent, offset / PAGE)),

@@ -6,8 +6,8 @@ use crate::ids::PartitionId;
 use crate::wire::report::{DataPartitionReport, DiskStat, MetaPartitionReport};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
-use serde_json::value::{to_raw_value, RawValue};
-use serde_json::{json, Map, Value};
+use serde_json::value::{RawValue, to_raw_value};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
 const GIB: u64 = 1 << 30;

@@ -1,10 +1,10 @@
 //! A node at work: it listens, serves admin packets and posts what it has to report.
 
 use super::fleet::{Fleet, Kind, Mishap, Part};
-use super::handle::{handle, response_path, Delivery, Outcome, Post};
+use super::handle::{Delivery, Outcome, Post, handle, response_path};
 use super::http;
 use super::task::Task;
-use super::{data, packets, report, LogEntry};
+use super::{LogEntry, data, packets, report};
 use crate::env::{Batch, Durability, Env, Listener, Store, Stream, TaskHandle};
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
@@ -12,8 +12,8 @@ use crate::wire::result_code::ResultCode;
 use ::http::Method;
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use serde::de::IgnoredAny;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::io;

@@ -1,6 +1,6 @@
 //! What each copy of a data partition has of the acknowledged pages, for the oracle of bytes.
 
-use super::extent::{is_tiny, Extent, PAGE};
+use super::extent::{Extent, PAGE, is_tiny};
 use super::fleet::{Fleet, Node};
 use super::harm::Cause;
 use super::replica::{Group, Replica, SECOND};

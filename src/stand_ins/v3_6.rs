@@ -4,14 +4,14 @@
 use super::fleet::{Fleet, Kind};
 use super::http;
 use crate::env::Env;
-use crate::go::{json, List};
+use crate::go::{List, json};
 use crate::wire::opcode::Opcode;
 use ::http::Method;
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
 use serde::Deserialize;
-use serde_json::value::RawValue;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
+use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
 pub(super) const USER_AGENT: (&str, &str) = ("User-Agent", "cubefs-sdk/v3.6.0 (commit fake)");

@@ -1,6 +1,6 @@
 //! Clients that write to data partitions, disks that damage them, and the truth about each replica.
 
-use super::extent::{is_tiny, PAGE};
+use super::extent::{PAGE, is_tiny};
 use super::fleet::{Fleet, Kind, State};
 use super::harm::Cause;
 use super::replica::{Entry, FIRST_EXTENT};
@@ -59,8 +59,8 @@ impl State {
         let Some((replica, group)) = node.replicas.get(&pid).zip(self.groups.get(&pid)) else {
             return Some(!part.is_stopped);
         };
-        let size = |id| replica.extents.get(id).map_or(0, |extent| extent.size);
-        let is_bypassed = |id| group.bypassed.contains_key(&(u64::clone(id), size(id) / PAGE));
+        let size = |id: &u64| replica.extents.get(id).map_or(0, |extent| extent.size);
+        let is_bypassed = |id: &u64| group.bypassed.contains_key(&(*id, size(id) / PAGE));
         Some(group.acknowledged.iter().all(|(id, it)| size(id) >= it.size || is_bypassed(id)))
     }
 }
@@ -259,10 +259,10 @@ impl Fleet {
             let counts = |page| !skips_faults || group.cause(replica, (*id, page)).is_none();
             match held.get(id).filter(|_| !replica.vanished.contains(id)) {
                 Some(extent) if extent.size < wanted.size && counts(extent.size / PAGE) => {
-                    return Some(format!("an append to extent {id}"))
+                    return Some(format!("an append to extent {id}"));
                 }
                 Some(extent) if follows && extent.wrong_pages(wanted).any(counts) => {
-                    return Some(format!("an overwrite of extent {id}"))
+                    return Some(format!("an overwrite of extent {id}"));
                 }
                 Some(_) => {}
                 None => return Some(format!("extent {id}")),

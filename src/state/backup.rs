@@ -4,14 +4,14 @@
 //! it is, each further one has the key and the value of a record, and the last one their number.
 //! What a group of masters notes about itself is left out.
 
-use super::tables::Any;
 use super::State;
+use super::tables::Any;
 use crate::limits;
 use crate::model::key;
 use crate::mutants::mutant;
+use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use flate2::Compression;
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 

@@ -1,8 +1,8 @@
 //! A persistent map by text, such as the addresses of nodes, for look-ups. Those in a sorted map take
 //! several times as long.
 
-use imbl::shared_ptr::DefaultSharedPtr;
 use imbl::GenericHashMap;
+use imbl::shared_ptr::DefaultSharedPtr;
 use rustc_hash::FxBuildHasher;
 use std::sync::Arc;
 

@@ -174,7 +174,7 @@ impl Contents {
     pub fn decommission_disks_of<'a>(
         &'a self,
         addr: &str,
-    ) -> impl Iterator<Item = &'a Arc<DecommissionDisk>> + 'a {
+    ) -> impl Iterator<Item = &'a Arc<DecommissionDisk>> + use<'a> {
         let addr = addr.to_owned();
         self.decommission_disks
             .range((addr.clone(), String::new())..)

@@ -16,17 +16,11 @@ fn fold(a: u64, b: u64) -> u64 {
 fn absorb(state: u64, bytes: &[u8]) -> u64 {
     let add =
         |state: u64, word| fold(state ^ u64::from_le_bytes(word), MULTIPLIER).wrapping_add(STEP);
-    let (words, mut last) = (bytes.chunks_exact(8), [0; 8]);
-    let rest = words.remainder();
+    let (words, rest) = bytes.as_chunks();
+    let mut last = [0; 8];
     last[..rest.len()].copy_from_slice(rest);
-    let state = words.fold(state ^ bytes.len() as u64, |state, word| {
-        add(state, word.try_into().expect("8 bytes"))
-    });
-    if rest.is_empty() {
-        state
-    } else {
-        add(state, last)
-    }
+    let state = words.iter().copied().fold(state ^ bytes.len() as u64, add);
+    if rest.is_empty() { state } else { add(state, last) }
 }
 
 /// The hash of a key with its value.

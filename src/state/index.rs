@@ -5,19 +5,19 @@ mod gathered;
 
 pub(super) use gathered::Gathered;
 
+use super::State;
 use super::by_id::ById;
 use super::by_text::ByText;
 use super::contents::Contents;
 use super::tables::Any;
-use super::State;
 use crate::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
 use crate::limits::work::touch;
 use crate::model::{
     DataNode, DataPartition, DecommissionStatus, FlashNode, InternedList, MediaType, MetaNode,
     MetaPartition, NodeSet, PartitionKind, User, Volume,
 };
-use crate::wire::peer::machine;
 use crate::wire::peer::Peer;
+use crate::wire::peer::machine;
 use imbl::{OrdMap, OrdSet};
 use std::sync::Arc;
 
@@ -343,7 +343,7 @@ impl State {
     pub fn data_partitions_on(
         &self,
         addr: &str,
-    ) -> impl DoubleEndedIterator<Item = &Arc<DataPartition>> {
+    ) -> impl DoubleEndedIterator<Item = &Arc<DataPartition>> + use<'_> {
         self.indexes.data_partitions_by_host.get(addr).into_iter().flat_map(|it| it.map().values())
     }
 
@@ -356,7 +356,7 @@ impl State {
     pub fn meta_partitions_on(
         &self,
         addr: &str,
-    ) -> impl DoubleEndedIterator<Item = &Arc<MetaPartition>> {
+    ) -> impl DoubleEndedIterator<Item = &Arc<MetaPartition>> + use<'_> {
         self.indexes.meta_partitions_by_host.get(addr).into_iter().flat_map(|it| it.map().values())
     }
 
@@ -364,7 +364,7 @@ impl State {
     pub fn data_partitions_leaving(
         &self,
         addr: &str,
-    ) -> impl DoubleEndedIterator<Item = &Arc<DataPartition>> {
+    ) -> impl DoubleEndedIterator<Item = &Arc<DataPartition>> + use<'_> {
         let addr: Arc<str> = addr.into();
         let ids = self
             .indexes
@@ -391,7 +391,10 @@ impl State {
         self.indexes.meta_partitions_by_host.get(addr).map_or(0, ById::len)
     }
 
-    pub fn node_sets_of_zone(&self, zone: &str) -> impl DoubleEndedIterator<Item = &Arc<NodeSet>> {
+    pub fn node_sets_of_zone(
+        &self,
+        zone: &str,
+    ) -> impl DoubleEndedIterator<Item = &Arc<NodeSet>> + use<'_> {
         let ids = self.indexes.node_sets_by_zone.get(zone).into_iter().flatten();
         ids.filter_map(|id| self.node_sets.get(id))
     }

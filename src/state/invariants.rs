@@ -37,11 +37,7 @@ fn check(
     holds: bool,
     what: impl FnOnce() -> String,
 ) -> Result<(), Violation> {
-    if holds {
-        Ok(())
-    } else {
-        Err(Violation { invariant, what: what() })
-    }
+    if holds { Ok(()) } else { Err(Violation { invariant, what: what() }) }
 }
 
 /// G1: no counter is behind an id that is in use, so that none is given twice.
@@ -208,7 +204,9 @@ pub fn users_equal_recount(state: &State) -> Result<(), Violation> {
             (&listed.volume, listed.user_ids.iter().map(String::as_str).collect::<BTreeSet<_>>());
         let counted = users.remove(&**volume).unwrap_or_default();
         check("G6", ids == counted, || {
-            format!("volume {volume} lists the users {ids:?}, but the users with a policy for it are {counted:?}")
+            format!(
+                "volume {volume} lists the users {ids:?}, but the users with a policy for it are {counted:?}"
+            )
         })?;
     }
     check("G6", users.is_empty(), || {

@@ -4,9 +4,9 @@ use super::apply::decode;
 use super::index::Gathered;
 use super::stamps::Stamp;
 use super::tables::Any;
-use super::{digest, State, UnreadableValue, Writes};
+use super::{State, UnreadableValue, Writes, digest};
 use crate::ids::Index;
-use crate::model::{key, Counter, Key};
+use crate::model::{Counter, Key, key};
 
 /// A state that cannot be loaded.
 #[derive(Debug, thiserror::Error)]

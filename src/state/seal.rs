@@ -1,7 +1,7 @@
 //! The seal of a store: the digest of all records, written with every batch. Records that are lost
 //! or changed do not fit it when the store is read again.
 
-use super::{digest, State};
+use super::{State, digest};
 use crate::model::key;
 use crate::mutants::mutant;
 
@@ -33,7 +33,10 @@ impl State {
         if outdated || stored == self.seal() || stored == self.seal_of(self.digest) {
             return Ok(());
         }
-        Err(format!("records are missing or differ from those written: their checksum is {}, but {stored} was stored", self.seal()))
+        Err(format!(
+            "records are missing or differ from those written: their checksum is {}, but {stored} was stored",
+            self.seal()
+        ))
     }
 }
 

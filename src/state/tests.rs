@@ -120,9 +120,9 @@ fn a_store_of_v3_5_3_is_loaded_whole() {
     let vol1 = state.volume_by_name("vol1").unwrap();
     assert_eq!(vol1.id, VolumeId(13));
     assert!(state.meta_partitions_of_volume(vol1.id).next_back().unwrap().is_open());
-    assert!(state
-        .data_partitions_of_volume(vol1.id)
-        .all(|partition| *partition.vol_name == "vol1"));
+    assert!(
+        state.data_partitions_of_volume(vol1.id).all(|partition| *partition.vol_name == "vol1")
+    );
     let node = state.data_node_by_addr("127.0.180.101:17310").unwrap();
     let here = state.data_partitions.values().filter(|partition| partition.has_host(&node.addr));
     assert_eq!(state.data_partitions_on(&node.addr).count(), here.count());

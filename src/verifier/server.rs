@@ -1,7 +1,7 @@
 //! The verifier's side of the protocol. It keeps nothing but the pace of each disk.
 
 use super::{
-    hash, is_signed, mac, signature, Hashes, Order, BLOCK, BODY_BYTES_MAX, PATH, SIGNATURE, TIMEOUT,
+    BLOCK, BODY_BYTES_MAX, Hashes, Order, PATH, SIGNATURE, TIMEOUT, hash, is_signed, mac, signature,
 };
 use crate::env::{Env, Listener, Mono, Stream};
 use crate::limits;

@@ -155,28 +155,36 @@ fn change(step: &Step) -> String {
 /// A name as a word of a command: a node may report any text as the name of a volume.
 fn word(name: &str) -> &str {
     let is_plain = name.bytes().all(|it| it.is_ascii_alphanumeric() || b"_.-".contains(&it));
-    if is_plain && name.len() < 64 {
-        name
-    } else {
-        "VOLUME"
-    }
+    if is_plain && name.len() < 64 { name } else { "VOLUME" }
 }
 
 fn decision(name: &str, doubt: Doubt) -> String {
     let (volume, word) = (quoted(name), word(name));
     match doubt {
-        Doubt::Unrecorded => format!("volume {volume} was created after the backup: keep it with --owner {word}=USER. If it is left over from a deleted volume, use --delete {word}"),
-        Doubt::Recreated => format!("volume {volume} was deleted and created again after the backup: keep the new one with --owner {word}=USER"),
-        Doubt::Marked => format!("volume {volume} was being deleted at the time of the backup, and nodes may still hold it: use --keep {word} or --delete {word}"),
-        Doubt::Revived => format!("volume {volume} was being deleted at the time of the backup, and has been in use since: keep it with --keep {word}, or --owner {word}=USER"),
-        Doubt::Gone => format!("volume {volume} was deleted after the backup: remove its records with --drop {word}"),
+        Doubt::Unrecorded => format!(
+            "volume {volume} was created after the backup: keep it with --owner {word}=USER. If it is left over from a deleted volume, use --delete {word}"
+        ),
+        Doubt::Recreated => format!(
+            "volume {volume} was deleted and created again after the backup: keep the new one with --owner {word}=USER"
+        ),
+        Doubt::Marked => format!(
+            "volume {volume} was being deleted at the time of the backup, and nodes may still hold it: use --keep {word} or --delete {word}"
+        ),
+        Doubt::Revived => format!(
+            "volume {volume} was being deleted at the time of the backup, and has been in use since: keep it with --keep {word}, or --owner {word}=USER"
+        ),
+        Doubt::Gone => format!(
+            "volume {volume} was deleted after the backup: remove its records with --drop {word}"
+        ),
     }
 }
 
 fn open(open: &Open) -> String {
     let nodes = |nodes: &[String]| abridged(nodes.iter().map(|it| printable(it)), NAMED_MAX);
     match open {
-        Open::Nodes(all) => format!("{} nodes are unreachable; start them: {}", all.len(), nodes(all)),
+        Open::Nodes(all) => {
+            format!("{} nodes are unreachable; start them: {}", all.len(), nodes(all))
+        }
         Open::Starting(all) => format!(
             "these nodes are starting or awaiting admission (cfs-master ctl admit), and have not reported: {}",
             nodes(all)
@@ -196,7 +204,9 @@ fn open(open: &Open) -> String {
             "the inode ranges of volume {} are not contiguous: restart the meta nodes that started while it had no record, or specify an unknown node with --meta-node",
             quoted(volume)
         ),
-        Open::Restart(all) => format!("restart these nodes, which may run with a provisional id: {}", nodes(all)),
+        Open::Restart(all) => {
+            format!("restart these nodes, which may run with a provisional id: {}", nodes(all))
+        }
         Open::Loading(all) => format!(
             "these meta nodes have not loaded all their replicas; wait for them, or restart those that started while a volume had no record: {}",
             nodes(all)
@@ -242,7 +252,9 @@ impl AdmissionView {
         self.admitted.iter().for_each(|addr| _ = writeln!(text, "admitted: {}", printable(addr)));
         text + match self.held.is_empty() {
             true => "no nodes are awaiting admission\n",
-            false => "Admit only new, empty nodes: an admitted node sets aside any replicas it already has. If a known node's address has changed, restore its old address instead.\n",
+            false => {
+                "Admit only new, empty nodes: an admitted node sets aside any replicas it already has. If a known node's address has changed, restore its old address instead.\n"
+            }
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::units::age;
 use crate::limits::NODE_TIMEOUT;
 use crate::model::{Autopilot, Brake};
-use crate::plan::autopilot::{explain, Cause, Obstacle, Status};
+use crate::plan::autopilot::{Cause, Obstacle, Status, explain};
 use crate::plan::cluster::Cluster;
 use crate::plan::slow::{Mark, Steering};
 use crate::plan::steering::OTHERS_MIN;
@@ -38,9 +38,13 @@ pub(crate) fn down_secs(cluster: &Cluster<'_>, status: &Status, addr: &str) -> O
 /// What the duty `slow` does about a node or disk.
 pub(crate) fn steering_text(mark: &Mark) -> String {
     match mark.steering {
-        Steering::NotOn => "nothing is steered away, because the autopilot's slow mode is \"advise\"".into(),
+        Steering::NotOn => {
+            "nothing is steered away, because the autopilot's slow mode is \"advise\"".into()
+        }
         Steering::OnHold => format!("nothing is steered away, because {}", explain(Brake::Hold)),
-        Steering::TooMany => "nothing is steered away, because several machines are slow at once".into(),
+        Steering::TooMany => {
+            "nothing is steered away, because several machines are slow at once".into()
+        }
         Steering::Avoided => format!(
             "raft leaders are moved away, and so are new writes if the volume has {OTHERS_MIN} other writable partitions; they return after {} of normal speed",
             age(mark.probation_secs())

@@ -12,7 +12,7 @@ use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::{hosts_in_view, is_withheld};
 use crate::plan::steering::Detour;
-use crate::plan::volume::{class_stats, Facts};
+use crate::plan::volume::{Facts, class_stats};
 use crate::plan::{data_partition, meta_partition};
 
 /// The view of a volume. Its data partitions are a view of their own.

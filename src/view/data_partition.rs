@@ -3,8 +3,8 @@
 use super::held;
 use super::node::inactive_nodes;
 use super::pools::PoolStat;
-use super::replica_report::{local_peers, ReplicaReport};
-use crate::go::{self, json::uint_keys, GoTime, List};
+use super::replica_report::{ReplicaReport, local_peers};
+use crate::go::{self, GoTime, List, json::uint_keys};
 use crate::ids::PartitionId;
 use crate::model::pools;
 use crate::model::{
@@ -12,7 +12,7 @@ use crate::model::{
     RestoreReplica, Volume, VolumeType,
 };
 use crate::plan::cluster::Cluster;
-use crate::plan::data_partition::{assess, forbids_proto_0, lost_its_leader, Assessment};
+use crate::plan::data_partition::{Assessment, assess, forbids_proto_0, lost_its_leader};
 use crate::plan::partition::Partition;
 use crate::plan::racks;
 use crate::plan::reports::{DataPartitionReports, DataReplica as Reported};

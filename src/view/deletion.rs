@@ -1,7 +1,7 @@
 //! What a deletion will hit.
 
 pub use super::units::size;
-use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 
 /// `/deletion`.

@@ -517,7 +517,7 @@ impl PartitionError {
 mod tests {
     use super::*;
     use crate::model::{ClusterValue, MediaType};
-    use crate::plan::world::{data_addr, data_heartbeat, World};
+    use crate::plan::world::{World, data_addr, data_heartbeat};
 
     #[test]
     fn every_list_of_disks_says_which_partitions_are_broken_on_them() {

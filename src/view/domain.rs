@@ -4,7 +4,7 @@ use super::node::{DataNodeInfo, MetaNodeInfo};
 use crate::go::List;
 use crate::model::{NodeSet, NodeSetGroup, PartitionKind, ZoneDomain};
 use crate::plan::cluster::Cluster;
-use crate::plan::placement::{domain, Selectors};
+use crate::plan::placement::{Selectors, domain};
 use crate::plan::reports::sum;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -130,11 +130,7 @@ impl NodeSetInfo {
         let (data, meta): (List<_>, List<_>) = (data.collect(), meta.collect());
         // A node that cannot be written counts as full.
         let used = |node: &DataNodeInfo| {
-            if node.is_write_able {
-                node.used_weight
-            } else {
-                node.total_weight
-            }
+            if node.is_write_able { node.used_weight } else { node.total_weight }
         };
         let (data_used, data_total) =
             (sum(data.iter().map(used)), sum(data.iter().map(|node| node.total_weight)));
@@ -164,7 +160,7 @@ mod tests {
     use crate::ids::NodeSetId;
     use crate::limits::GIB;
     use crate::model::{GroupStatus, MediaType};
-    use crate::plan::world::{data_addr, data_heartbeat, meta_addr, meta_heartbeat, World};
+    use crate::plan::world::{World, data_addr, data_heartbeat, meta_addr, meta_heartbeat};
 
     #[test]
     fn a_group_and_its_domain_are_shown_with_what_they_lack_now() {

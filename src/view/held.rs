@@ -63,7 +63,7 @@ pub fn and_unknown(
 ) -> Vec<u64> {
     let state = cluster.state;
     let reported = strays_on(cluster, kind, addr).filter(|it| is_unrecorded(cluster, it));
-    held.extend(reported.map(|it| it.of.1 .0));
+    held.extend(reported.map(|it| it.of.1.0));
     // A meta node never reports a replica whose volume has no record: it cannot load it.
     let may_hide = kind == PartitionKind::Meta && was_restored(state);
     if (may_hide || !is_surveyed(state, addr)) && !mutant!("a restored list has the records alone")
@@ -105,7 +105,7 @@ pub fn disks<'a>(
 pub(super) fn records<'a>(
     state: &'a State,
     addr: &str,
-) -> impl Fn(PartitionId) -> Option<&'a DataPartition> {
+) -> impl Fn(PartitionId) -> Option<&'a DataPartition> + use<'a> {
     let own: Vec<_> = state.data_partitions_on(addr).map(|dp| (dp.partition_id, dp)).collect();
     move |id| match own.binary_search_by_key(&id, |(id, _)| *id) {
         Ok(at) => Some(&**own[at].1),

@@ -9,7 +9,7 @@ use crate::ids::PartitionId;
 use crate::model::PartitionStatus;
 use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
-use crate::plan::partition::{has_unheard_hosts, life, Partition};
+use crate::plan::partition::{Partition, has_unheard_hosts, life};
 use std::collections::BTreeMap;
 
 /// A client tries 32 partitions of one medium before it fails a write.

@@ -64,7 +64,7 @@ impl LargeView {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{random, World};
+    use crate::plan::world::{World, random};
     use crate::view::client::data_partitions;
     use crate::wire::spliced::Prepared;
 

@@ -9,7 +9,7 @@ use crate::model::{DataPartition, Freeze, MetaPartition, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::empty_partitions::is_empty;
 use crate::plan::meta_contents::Differences;
-use crate::plan::meta_partition::{assess_one, forbids_proto_0, lost_its_leader, Assessment};
+use crate::plan::meta_partition::{Assessment, assess_one, forbids_proto_0, lost_its_leader};
 use crate::plan::partition::Partition;
 use crate::plan::racks;
 use crate::plan::reports::MetaPartitionReports;

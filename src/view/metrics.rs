@@ -351,11 +351,7 @@ fn gib(bytes: u64) -> f64 {
 }
 
 fn ratio(used: u64, total: u64) -> f64 {
-    if total == 0 {
-        0.0
-    } else {
-        used as f64 / total as f64
-    }
+    if total == 0 { 0.0 } else { used as f64 / total as f64 }
 }
 
 fn flag(value: bool) -> f64 {
@@ -363,9 +359,5 @@ fn flag(value: bool) -> f64 {
 }
 
 fn truth(value: bool) -> &'static str {
-    if value {
-        "true"
-    } else {
-        "false"
-    }
+    if value { "true" } else { "false" }
 }

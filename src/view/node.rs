@@ -2,7 +2,7 @@
 
 use super::held::{self, PartitionOnDisk};
 use super::pools::InPool;
-use super::replica_report::{local_peers, ReplicaReport};
+use super::replica_report::{ReplicaReport, local_peers};
 use crate::go::{GoTime, List};
 use crate::ids::{NodeId, PartitionId};
 use crate::model::pools::DEFAULT_REGION;

@@ -69,7 +69,9 @@ impl<'a> Name<'a> {
     }
 }
 
-fn nodes<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = (&'a str, &'a DataNodeReport)> {
+fn nodes<'a>(
+    cluster: &Cluster<'a>,
+) -> impl Iterator<Item = (&'a str, &'a DataNodeReport)> + use<'a> {
     let cluster = *cluster;
     cluster
         .state

@@ -1,7 +1,7 @@
 //! Storage pools as the programs of CubeFS 3.6 read them.
 
 use crate::go::List;
-use crate::model::{pools, MediaType, StorageClass};
+use crate::model::{MediaType, StorageClass, pools};
 use crate::wire::report::StatOfStorageClass;
 use serde::{Deserialize, Serialize};
 

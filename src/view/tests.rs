@@ -6,8 +6,8 @@ use super::data_partition::{
 use super::meta_partition::MetaPartitionInfo;
 use super::{client, inherited};
 use crate::go::List;
-use crate::plan::partition::{leader, Partition};
-use crate::plan::world::{data_report, World};
+use crate::plan::partition::{Partition, leader};
+use crate::plan::world::{World, data_report};
 
 #[test]
 fn a_replica_that_has_left_is_not_shown_while_its_report_is_still_known() {

@@ -4,7 +4,7 @@ use super::node::{MetaNodeView, NodeStatView, NodeView};
 use super::pools::InPool;
 use crate::go::List;
 use crate::ids::NodeSetId;
-use crate::model::{topology, NodeSet, Zone};
+use crate::model::{NodeSet, Zone, topology};
 use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::Site;
 use serde::Serialize;

@@ -63,11 +63,7 @@ fn wrong() -> ApiError {
 /// The mask after a change: a reset replaces the old one, otherwise bits are only added, and 0
 /// stays 0.
 pub fn changed(old: u8, wanted: u8, reset: bool) -> u8 {
-    if reset || wanted == 0 {
-        wanted
-    } else {
-        old | wanted
-    }
+    if reset || wanted == 0 { wanted } else { old | wanted }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Volumes as replies show them.
 
 use super::meta_partition::MetaPartitionView;
-use super::pools::{stats, Pool, PoolStat};
+use super::pools::{Pool, PoolStat, stats};
 use super::tx_mask;
 use crate::go::{self, List};
 use crate::limits::GIB;
@@ -9,7 +9,7 @@ use crate::model::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{MediaType, StorageClass, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::partition::Findings;
-use crate::plan::reports::{sum, MetaPartitionReports};
+use crate::plan::reports::{MetaPartitionReports, sum};
 use crate::plan::{usage_limits, volume};
 use crate::wire::report::StatOfStorageClass;
 use serde::ser::SerializeMap;

@@ -1,11 +1,11 @@
 //! The JSON of packets and admin tasks, for programs that use this library: see [`crate::go`].
 
 pub use crate::go::json::{
-    from_slice, from_start_of, from_str, text_of_f32, text_of_f64, to_string, to_vec, uint_keys,
-    Error, List,
+    Error, List, from_slice, from_start_of, from_str, text_of_f32, text_of_f64, to_string, to_vec,
+    uint_keys,
 };
 pub use crate::go::text::text_of;
-pub use crate::go::{duration, GoTime, Time};
+pub use crate::go::{GoTime, Time, duration};
 
 use crate::go::json::Reader;
 use serde::de::{Deserialize, Deserializer, Error as _, Visitor};

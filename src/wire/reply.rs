@@ -44,11 +44,7 @@ impl Eq for ApiError {}
 impl ApiError {
     /// Our own words, for places where no program expects those of v3.5.3.
     pub fn explanation(&self) -> &str {
-        if self.more.is_empty() {
-            &self.msg
-        } else {
-            &self.more
-        }
+        if self.more.is_empty() { &self.msg } else { &self.more }
     }
 
     /// A refusal with a code of the caller's choice.

@@ -1,7 +1,7 @@
 //! Large replies that share pieces with their earlier versions. A piece is compressed again
 //! only when the piece before it in its list changes.
 
-use crate::gzip::{member, Deflated, Level, Ready, WINDOW_BYTES};
+use crate::gzip::{Deflated, Level, Ready, WINDOW_BYTES, member};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::sync::{Arc, OnceLock};

@@ -4,7 +4,7 @@
 //! a list whose length differs, `{"$opt": template}` a key that is not always there.
 
 use regex::{Captures, Regex};
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 

@@ -1,11 +1,11 @@
 //! A cluster for one chapter: masters, stand-in nodes and a client, all on 127.0.NET.x.
 
 use crate::compare::NodeIds;
-use crate::http::{call, Request};
+use crate::http::{Request, call};
 use cfs_master::env::Env;
 use cfs_sim::http::query;
 use cfs_sim::nodes::{Fleet, FleetOptions, Shape};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;

@@ -17,9 +17,9 @@ mod masters;
 mod play;
 
 use cfs_master::env::Env;
-use futures::{stream, StreamExt};
+use futures::{StreamExt, stream};
 use lab::Place;
-use masters::{nets::OF_CHAPTERS, Masters};
+use masters::{Masters, nets::OF_CHAPTERS};
 use play::{Chapter, Replay};
 use std::ops::RangeInclusive;
 use std::path::Path;

@@ -1,9 +1,9 @@
 //! Reads a chapter and replays it.
 
-use crate::compare::{canonical, differences, is_reasoned, is_silent, NOT_IN_REFERENCE};
+use crate::compare::{NOT_IN_REFERENCE, canonical, differences, is_reasoned, is_silent};
 use crate::lab::{Lab, Place};
 use cfs_sim::nodes::Shape;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
@@ -87,7 +87,7 @@ impl Chapter {
         let replies = match self.play(place, net, &mut replay.latency).await {
             Ok(replies) => replies,
             Err(why) => {
-                return Replay { unexpected: vec![format!("{}: {why}", self.name)], ..replay }
+                return Replay { unexpected: vec![format!("{}: {why}", self.name)], ..replay };
             }
         };
         let is_new = |difference: &String| {

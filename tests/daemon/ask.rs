@@ -1,6 +1,6 @@
 //! Asks running masters over HTTP, as clients do, until they answer.
 
-use crate::http::{call, Request};
+use crate::http::{Request, call};
 use crate::masters::Masters;
 use crate::signal::signal;
 use cfs_master::env::tokio::production;

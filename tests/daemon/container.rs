@@ -2,8 +2,8 @@
 
 use crate::ask::leader;
 use crate::masters::Masters;
-use serde_json::{json, Map};
-use std::os::unix::fs::{symlink, PermissionsExt};
+use serde_json::{Map, json};
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Command;
 

@@ -1,9 +1,9 @@
 //! A day's work with `cfs-master ctl`, on the cluster of `cfs-master dev`.
 
-use crate::ask::{get, leader, started, until, READY_WITHIN};
-use crate::masters::{nets, Masters};
+use crate::ask::{READY_WITHIN, get, leader, started, until};
+use crate::masters::{Masters, nets};
 use crate::signal::signal;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
@@ -237,10 +237,9 @@ fn a_token_manages_volumes_users_and_quotas() {
     anna("quota delete Logs-2024 /");
     anna("volume set Logs-2024 --owner guest");
     anna("user delete web --confirm web");
-    assert!(anna("events --about logs-2024")[0]["Text"]
-        .as_str()
-        .unwrap()
-        .starts_with("token anna"));
+    assert!(
+        anna("events --about logs-2024")[0]["Text"].as_str().unwrap().starts_with("token anna")
+    );
     assert_eq!(dev.json("events --about request"), json!([]));
 }
 
@@ -558,7 +557,9 @@ fn a_rolling_restart_stops_at_the_first_problem_and_resumes() {
         assert!(ran.code == code && text.contains(said), "{line}: {} {text}", ran.code);
     }
 
-    let line = format!("restart @1 @2 @3 @101 @201 --allow-stalls --yes --timeout 4m --state {state:?} -- /bin/sh {script:?} {{addr}}");
+    let line = format!(
+        "restart @1 @2 @3 @101 @201 --allow-stalls --yes --timeout 4m --state {state:?} -- /bin/sh {script:?} {{addr}}"
+    );
     let failed = dev.run(&format!("{line} @201:17210"));
     assert!(
         failed.code == 1 && failed.out.contains("exit status: 3"),

@@ -3,12 +3,12 @@
 //! Each test runs in a mount namespace of its own: no other process sees the file system that hangs,
 //! and no mount is left.
 
-use super::ask::{done, get, leader, started, until, CALL_WITHIN, READY_WITHIN};
-use super::http::{call, Request};
+use super::ask::{CALL_WITHIN, READY_WITHIN, done, get, leader, started, until};
+use super::http::{Request, call};
 use super::masters::Masters;
 use super::signal::signal;
 use cfs_master::env::tokio::production;
-use rustix::fs::{fallocate, statvfs, FallocateFlags};
+use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use serde_json::Map;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -104,11 +104,13 @@ async fn a_leader_whose_disk_hangs_is_followed_by_another_and_ends() {
     until(Duration::from_secs(75), || format!("{hanging} gives up"), gives_up).await;
     disks[leading - 1].hang(false);
     let child = lab.running.get_mut(&leading).unwrap();
-    assert!(!tokio::time::timeout(READY_WITHIN, child.wait())
-        .await
-        .expect("it ends")
-        .unwrap()
-        .success());
+    assert!(
+        !tokio::time::timeout(READY_WITHIN, child.wait())
+            .await
+            .expect("it ends")
+            .unwrap()
+            .success()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,15 +1,15 @@
 //! Faults of real clusters, each reproduced with real master processes of this build and stand-in
 //! storage nodes.
 
-use super::ask::{done, get, leader, started, terminate, until, READY_WITHIN};
-use super::http::{call, Request};
+use super::ask::{READY_WITHIN, done, get, leader, started, terminate, until};
+use super::http::{Request, call};
 use super::masters::Masters;
 use super::signal::signal;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Batch, Durability};
 use cfs_sim::nodes::{Fleet, FleetOptions, Shape};
 use futures::future::join_all;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;

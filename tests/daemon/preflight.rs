@@ -1,12 +1,12 @@
 //! `check-config` passes the files with which a master starts, and no others.
 
-use crate::ask::{done, get, started, until, PAUSE, READY_WITHIN};
+use crate::ask::{PAUSE, READY_WITHIN, done, get, started, until};
 use crate::masters::Masters;
 use rcgen::{
-    date_time_ymd, BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsagePurpose,
-    IsCa, KeyPair,
+    BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsagePurpose, IsCa, KeyPair,
+    date_time_ymd,
 };
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};

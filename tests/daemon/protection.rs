@@ -1,10 +1,10 @@
 //! Rights are switched on step by step, on a running group of masters.
 
 use crate::ask::{leader, started};
-use crate::http::{call, Request};
+use crate::http::{Request, call};
 use crate::masters::Masters;
 use cfs_master::env::tokio::production;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::process::Command;
 use std::time::Duration;
 
@@ -73,7 +73,9 @@ async fn rights_are_enforced_behind_every_master_and_changes_have_a_name() {
     let said = ctl(&follower, &token, &["token", "withdraw", "anna"]).1;
     assert!(said.contains("without an admin"), "{said}");
     done(&token, &["grant", "--address", "127.0.0.0/8", "--role", "reader"]);
-    assert!(done("", &["settings", "--changed"]).contains("by token anna from 10.9.8.7, as 127.0."));
+    assert!(
+        done("", &["settings", "--changed"]).contains("by token anna from 10.9.8.7, as 127.0.")
+    );
     let audit = done("", &["whoami"]) + &done(&token, &["audit", "--who", "anna"]);
     assert!(audit.contains("token anna from 127.0."), "{audit}");
     assert!(audit.contains("/cluster/freeze enable=true"), "{audit}");

@@ -1,6 +1,6 @@
 //! Who may talk to the masters' raft.
 
-use crate::ask::{done, get, leader, started, until, READY_WITHIN};
+use crate::ask::{READY_WITHIN, done, get, leader, started, until};
 use crate::masters::Masters;
 use cfs_master::raft::frame::{Frame, FrameHeader, HEADER_LEN};
 use cfs_master::raft::message::{Envelope, Hello};
@@ -46,11 +46,9 @@ async fn under_enforce_only_members_reach_raft() {
     assert!(forge(9, first, 1).await, "the frame is not even read without protection");
     let mut enforce = Command::new(env!("CARGO_BIN_EXE_cfs-master"));
     enforce.args(["ctl", "--addr", &lab.addr(first), "protect", "enforce"]);
-    assert!(enforce
-        .env("CFS_TOKEN", granted["data"].as_str().unwrap())
-        .status()
-        .unwrap()
-        .success());
+    assert!(
+        enforce.env("CFS_TOKEN", granted["data"].as_str().unwrap()).status().unwrap().success()
+    );
     let is_guarded = || async { (!forge(9, first, 1).await).then_some(()) };
     until(READY_WITHIN, || "the raft port is guarded".into(), is_guarded).await;
 

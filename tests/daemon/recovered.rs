@@ -1,6 +1,6 @@
 //! Data partitions that lost most of their replicas for good.
 
-use super::ask::{done, get, started, until, READY_WITHIN};
+use super::ask::{READY_WITHIN, done, get, started, until};
 use super::faults::nodes;
 use super::masters::Masters;
 use serde_json::{Map, Value};

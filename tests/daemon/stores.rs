@@ -5,7 +5,7 @@ use crate::masters::Masters;
 use serde_json::Map;
 use std::fs;
 use std::io::Read;
-use std::os::unix::fs::{chown, MetadataExt};
+use std::os::unix::fs::{MetadataExt, chown};
 use std::path::Path;
 use std::process::Command;
 

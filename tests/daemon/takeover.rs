@@ -1,10 +1,10 @@
 //! `cfs-master takeover` on the store of a stopped Go master. `ci/cluster switch` runs it beside real ones.
 
-use crate::ask::{done, get, joined, until, READY_WITHIN};
+use crate::ask::{READY_WITHIN, done, get, joined, until};
 use crate::disks::may_mount;
 use crate::masters::Masters;
-use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::View;
+use cfs_master::env::rocks::StoppedStore;
 use cfs_master::restore::Pairs;
 use futures::future::join_all;
 use serde_json::Map;
@@ -85,9 +85,11 @@ async fn a_change_survives_the_way_back_also_on_a_master_that_missed_it() {
     join_all(commands.iter_mut().map(|it| ended(it.arg("--back"), 0))).await;
     let records = go_records(&lab, 3).unwrap();
     assert!(String::from_utf8_lossy(&records[&b"#c#conform"[..]]).contains("\"Threshold\":0.625"));
-    assert!(lab
-        .ids()
-        .all(|i| go_records(&lab, i).unwrap() == records && path(&lab, i, "wal/1/META").exists()));
+    assert!(
+        lab.ids().all(
+            |i| go_records(&lab, i).unwrap() == records && path(&lab, i, "wal/1/META").exists()
+        )
+    );
     let said = ended(
         Command::new(&lab.program).arg("-c").arg(lab.dir.path().join("m1.cfs-master.json")),
         1,
@@ -178,12 +180,14 @@ async fn a_small_disk_is_refused_and_a_failed_import_is_removed() {
     fs::create_dir(&new).unwrap();
     let mount = |options: &str| {
         let mut mount = std::process::Command::new("mount");
-        assert!(mount
-            .args(["-t", "tmpfs", "-o", options, "tmpfs"])
-            .arg(&new)
-            .status()
-            .unwrap()
-            .success());
+        assert!(
+            mount
+                .args(["-t", "tmpfs", "-o", options, "tmpfs"])
+                .arg(&new)
+                .status()
+                .unwrap()
+                .success()
+        );
     };
     mount("size=64K");
     let said = ended(&mut takeover(&lab, 1), 1).await;

@@ -3,7 +3,7 @@
 use crate::ask::{get, leader, started};
 use crate::masters::Masters;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::path::Path;
 use std::process::Command;
 
@@ -63,10 +63,9 @@ async fn masters_reach_each_other_and_callers_over_tls() {
     }
     let plain = format!("127.0.{NET}.{first}");
     assert_eq!(get(&format!("{plain}:17010"), "/admin/getIp").await["code"], 0);
-    assert!(get(&format!("{plain}:{PORT}"), "/admin/getIp")
-        .await
-        .to_string()
-        .contains("requires TLS"));
+    assert!(
+        get(&format!("{plain}:{PORT}"), "/admin/getIp").await.to_string().contains("requires TLS")
+    );
 
     // One after the other they take nothing else any more.
     for i in masters.ids() {

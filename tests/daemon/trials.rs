@@ -1,12 +1,12 @@
 //! Trying cfs-master beside a live cluster. Masters of this build stand in for its Go masters, whose routes they have.
 
-use crate::ask::{done, get, started, until, READY_WITHIN};
+use crate::ask::{READY_WITHIN, done, get, started, until};
 use crate::faults::nodes;
 use crate::masters::Masters;
 use cfs_master::env::tokio::production;
 use cfs_master::stand_ins::{Damage, Write};
 use cfs_master::wire::opcode::Opcode;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::process::Stdio;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};

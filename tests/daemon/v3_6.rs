@@ -1,10 +1,10 @@
 //! Requests as the programs of CubeFS 3.6 send them.
 
-use crate::ask::{done, started, CALL_WITHIN};
-use crate::http::{call, Request};
+use crate::ask::{CALL_WITHIN, done, started};
+use crate::http::{Request, call};
 use crate::masters::Masters;
 use cfs_master::env::tokio::production;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 
 async fn send(lab: &Masters, target: &str, body: Option<Value>) -> Value {
     let headers = vec![("User-Agent".into(), "cubefs-sdk/v3.6.0 (commit 1)".into())];
@@ -55,19 +55,25 @@ async fn defaults_are_accepted_and_new_features_are_refused_without_a_change() {
             "{target}: {reply}"
         );
     }
-    assert!(send(&lab, &format!("{data}&mediaType=2&poolId=1"), None)
-        .await
-        .to_string()
-        .contains("contradicts"));
-    assert!(send(&lab, &format!("{data}&poolId=2&poolId=20"), None)
-        .await
-        .to_string()
-        .contains("given twice"));
+    assert!(
+        send(&lab, &format!("{data}&mediaType=2&poolId=1"), None)
+            .await
+            .to_string()
+            .contains("contradicts")
+    );
+    assert!(
+        send(&lab, &format!("{data}&poolId=2&poolId=20"), None)
+            .await
+            .to_string()
+            .contains("given twice")
+    );
     let rules = json!({"VolName": "vol", "Rules": [{"Transition": [{"Days": 1, "ToPoolId": 9}]}]});
-    assert!(send(&lab, "/s3/setLifecycle", Some(rules))
-        .await
-        .to_string()
-        .contains("custom storage pools"));
+    assert!(
+        send(&lab, "/s3/setLifecycle", Some(rules))
+            .await
+            .to_string()
+            .contains("custom storage pools")
+    );
     assert_eq!(nodes().await, before);
 
     assert_eq!(done(&lab, "/admin/pool/get?id=3").await["data"]["name"], "defaultECPool");

@@ -1,8 +1,8 @@
 //! The views of a large volume on followers.
 
-use super::ask::{done, get, leader, started, until, CALL_WITHIN, READY_WITHIN};
+use super::ask::{CALL_WITHIN, READY_WITHIN, done, get, leader, started, until};
 use super::faults::nodes;
-use super::http::{call, Request};
+use super::http::{Request, call};
 use super::masters::Masters;
 use cfs_master::env::tokio::production;
 use serde_json::{Map, Value};

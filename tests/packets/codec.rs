@@ -1,6 +1,6 @@
 //! Runs every vector through the packet codec, whole and stage by stage.
 
-use crate::vectors::{load, Vector};
+use crate::vectors::{Vector, load};
 use bytes::Bytes;
 use cfs_master::ids::PartitionId;
 use cfs_master::limits;

@@ -4,9 +4,9 @@
 use crate::codec::decode_in_stages;
 use bytes::Bytes;
 use cfs_master::ids::{NodeId, PartitionId};
-use cfs_master::wire::gojson::{self, duration, GoTime, List};
+use cfs_master::wire::gojson::{self, GoTime, List, duration};
 use cfs_master::wire::opcode::Opcode;
-use cfs_master::wire::packet::{Header, Packet, Version, PROTO_VERSION};
+use cfs_master::wire::packet::{Header, PROTO_VERSION, Packet, Version};
 use cfs_master::wire::peer::Peer;
 use cfs_master::wire::report::{
     DataNodeHeartbeatResponse, DataPartitionReport, Incoming, Response,

@@ -6,9 +6,9 @@ use cfs_master::wire::gojson;
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::report::*;
 use cfs_master::wire::request::*;
-use cfs_master::wire::task::{status, task_id, AdminTask, Subject};
-use serde::de::DeserializeOwned;
+use cfs_master::wire::task::{AdminTask, Subject, status, task_id};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 fn rewritten<Q>(task: &str) -> String
 where

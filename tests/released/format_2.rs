@@ -21,9 +21,9 @@ mod http;
 mod masters;
 
 use cfs_master::env::tokio::production;
-use http::{call, Request};
+use http::{Request, call};
 use masters::Masters;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};

@@ -5,8 +5,8 @@ use cfs_master::ids::PartitionId;
 use cfs_master::limits;
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::packet::{
-    decode_versions, first_req_id, versions_len, EncodedHeader, Header, Packet, PacketError, Part,
-    Version, EXTRA_LEN_MAX, HEADER_LEN, MAGIC, PROTO_VERSION, VERSIONS_MAX,
+    EXTRA_LEN_MAX, EncodedHeader, HEADER_LEN, Header, MAGIC, PROTO_VERSION, Packet, PacketError,
+    Part, VERSIONS_MAX, Version, decode_versions, first_req_id, versions_len,
 };
 use cfs_master::wire::result_code::ResultCode;
 

@@ -3,7 +3,7 @@
 #![expect(deprecated, reason = "users still import them")]
 
 use cfs_master::plan::moves::{
-    Ask, MoveChange, JOINED_AFTER, JOINS_FIRST_BYTES_MAX, SOURCE_BACK_WITHIN, SOURCE_SILENT_MAX,
+    Ask, JOINED_AFTER, JOINS_FIRST_BYTES_MAX, MoveChange, SOURCE_BACK_WITHIN, SOURCE_SILENT_MAX,
 };
 
 #[test]

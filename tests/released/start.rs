@@ -1,14 +1,14 @@
 //! A master, or raft alone, started on a world of the user's own; and what that master answers.
 
-use crate::world::{world, BROKEN};
+use crate::world::{BROKEN, world};
 use bytes::Bytes;
 use cfs_master::api::{self, Ports, Server};
 use cfs_master::config::Config;
 use cfs_master::env::rocks::StoppedStore;
-use cfs_master::env::storage::{each_piece, piece_after, Pair};
+use cfs_master::env::storage::{Pair, each_piece, piece_after};
 use cfs_master::env::{
-    tokio::production, Batch, BoxFuture, Durability, Elapsed, Env, Mono, Op, Storage, Store,
-    StoreError, Stream, View, Wall,
+    Batch, BoxFuture, Durability, Elapsed, Env, Mono, Op, Storage, Store, StoreError, Stream, View,
+    Wall, tokio::production,
 };
 use cfs_master::ids::{Index, MasterId, Term};
 use cfs_master::import::{self, Findings, ImportError};
@@ -17,8 +17,8 @@ use cfs_master::raft::{
     self, Change, Entry, Membership, Options, Payload, ProposeError, Raft, Refusal, Role, State,
     StateMachine, Stopped,
 };
-use cfs_master::start::{start, Running, StartError};
-use serde_json::{json, Value};
+use cfs_master::start::{Running, StartError, start};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;

@@ -5,13 +5,13 @@
 )]
 
 use cfs_master::ids::{NodeId, PartitionId};
-use cfs_master::wire::gojson::{self, duration, uint_keys, GoTime, Lenient, List, Time};
+use cfs_master::wire::gojson::{self, GoTime, Lenient, List, Time, duration, uint_keys};
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::packet::Packet;
 use cfs_master::wire::peer::Peer;
 use cfs_master::wire::report::*;
 use cfs_master::wire::request::*;
-use cfs_master::wire::task::{status, task_id, uuid_text, AdminTask, EncodedTask, Subject};
+use cfs_master::wire::task::{AdminTask, EncodedTask, Subject, status, task_id, uuid_text};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;

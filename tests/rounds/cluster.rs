@@ -1,17 +1,17 @@
 //! The cluster: master processes of this build and stand-in nodes in this process, all on
 //! 127.0.NET.x.
 
-use crate::fault::{Fault, Round, Victim, MASTERS};
+use crate::fault::{Fault, MASTERS, Round, Victim};
 use crate::masters::Masters;
 use crate::signal::signal;
 use ::http::Method;
 use bytes::Bytes;
-use cfs_master::env::tokio::production;
 use cfs_master::env::Env;
+use cfs_master::env::tokio::production;
 use cfs_sim::http;
 use cfs_sim::nodes::{Fleet, FleetOptions, Shape};
 use cfs_sim::run::active;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::future::Future;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
@@ -304,7 +304,7 @@ impl Cluster {
             match ask().await {
                 Ok(()) => return Ok(()),
                 Err(why) if Instant::now() > end => {
-                    return Err(format!("no {what} within {} s: {why}", READY_WITHIN.as_secs()))
+                    return Err(format!("no {what} within {} s: {why}", READY_WITHIN.as_secs()));
                 }
                 Err(_) => self.env.sleep(PAUSE).await,
             }

@@ -2,12 +2,12 @@
 
 use crate::cluster::Cluster;
 use crate::fault::MASTERS;
-use cfs_master::env::rocks::StoppedStore;
-use cfs_master::env::storage::{each_piece, Pair};
 use cfs_master::env::StoreError;
+use cfs_master::env::rocks::StoppedStore;
+use cfs_master::env::storage::{Pair, each_piece};
 use cfs_master::state::State;
 use cfs_sim::checks::cluster_state::TakenOff;
-use cfs_sim::checks::{acknowledged, agreement, cluster_state, contents, replies, Violation};
+use cfs_sim::checks::{Violation, acknowledged, agreement, cluster_state, contents, replies};
 use cfs_sim::nodes::{Fleet, Kind};
 use cfs_sim::run::history::Event;
 use cfs_sim::run::holdings;

@@ -3,12 +3,12 @@
 use crate::cluster::Cluster;
 use crate::fault::MASTERS;
 use cfs_master::env::{Env, Mono};
-use cfs_sim::run::caller::{Caller, History, ANSWER_WITHIN};
-use cfs_sim::run::history::{Event, Op, Outcome, NO_CODE};
+use cfs_sim::run::caller::{ANSWER_WITHIN, Caller, History};
+use cfs_sim::run::history::{Event, NO_CODE, Op, Outcome};
 use cfs_sim::run::moving;
 use cfs_sim::run::workload::{self, Step};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::task::JoinHandle;
 

@@ -17,11 +17,11 @@ mod sightings;
 #[path = "../support/signal.rs"]
 mod signal;
 
-use cfs_sim::checks::{linear, progress, reads, repeat, Violation};
+use cfs_sim::checks::{Violation, linear, progress, reads, repeat};
 use cfs_sim::run::history::{Event, Op, Outcome};
 use cluster::Cluster;
 use end::End;
-use fault::{Round, MASTERS};
+use fault::{MASTERS, Round};
 use load::Load;
 use sightings::Sightings;
 use std::collections::{BTreeMap, BTreeSet};

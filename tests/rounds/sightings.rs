@@ -2,10 +2,10 @@
 //! those in replies about nodes.
 
 use cfs_master::wire::opcode::Opcode;
+use cfs_sim::checks::Violation;
 use cfs_sim::checks::ids::{Ids, Space};
 use cfs_sim::checks::repeat::Registered;
 use cfs_sim::checks::tasks::Tasks;
-use cfs_sim::checks::Violation;
 use cfs_sim::nodes::{Fleet, LogEntry};
 use cfs_sim::run::history::{Event, Op, Outcome};
 use serde_json::Value;

@@ -7,9 +7,9 @@
 mod parts;
 
 use crate::masters::Masters;
-use crate::raw::{call, Request};
+use crate::raw::{Request, call};
 use cfs_master::env::tokio::production;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};

@@ -4,9 +4,9 @@
 use cfs_master::config::Config;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{BoxFuture, Env, TaskHandle, Tasks};
-use cfs_master::start::{start, Running};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use cfs_master::start::{Running, start};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -68,15 +68,15 @@ impl Cluster {
                         .map(str::to_owned),
                 );
             }
-            if let Some(Some(first)) = leaders.first() {
-                if leaders.iter().all(|leader| leader.as_ref() == Some(first)) {
-                    return first
-                        .rsplit('.')
-                        .next()
-                        .and_then(|rest| rest.split(':').next())
-                        .and_then(|id| id.parse().ok())
-                        .expect("an id");
-                }
+            if let Some(Some(first)) = leaders.first()
+                && leaders.iter().all(|leader| leader.as_ref() == Some(first))
+            {
+                return first
+                    .rsplit('.')
+                    .next()
+                    .and_then(|rest| rest.split(':').next())
+                    .and_then(|id| id.parse().ok())
+                    .expect("an id");
             }
             assert!(tokio::time::Instant::now() < end, "no leader: {leaders:?}");
             sleep(Duration::from_millis(100)).await;
@@ -140,9 +140,11 @@ async fn connections_and_their_bounds() {
     let mut stream = cluster.connect(1).await;
     for _ in 0..2 {
         stream.write_all(request.as_bytes()).await.expect("written");
-        assert!(read_until(&mut stream, "\"Cluster\":\"test\"")
-            .await
-            .starts_with("HTTP/1.1 200 OK\r\n"));
+        assert!(
+            read_until(&mut stream, "\"Cluster\":\"test\"")
+                .await
+                .starts_with("HTTP/1.1 200 OK\r\n")
+        );
         read_until(&mut stream, "}}").await;
     }
     let three = request.repeat(2) + "GET /x HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n";
@@ -159,9 +161,11 @@ async fn connections_and_their_bounds() {
             .write_all(b"GET /admin/getVol?name=\"<>\" HTTP/1.1\r\nHost: test\r\n\r\n")
             .await
             .expect("written");
-        assert!(read_until(&mut stream, "\",\"data\":null}")
-            .await
-            .contains("name can only be number and letters"));
+        assert!(
+            read_until(&mut stream, "\",\"data\":null}")
+                .await
+                .contains("name can only be number and letters")
+        );
     }
 
     // A client that has sent everything may close its side.

@@ -2,10 +2,10 @@
 //! as text in `records.jsonl`): as an operator runs it, then masters of this build on what it made.
 
 use crate::masters::Masters;
-use crate::raw::{call, Request};
+use crate::raw::{Request, call};
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Batch, Durability, Store};
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};

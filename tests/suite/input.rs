@@ -9,7 +9,7 @@ use cfs_master::api::table::routes;
 use cfs_master::limits;
 use http::{Method, StatusCode};
 use md5::{Digest, Md5};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 const VOLUME: &str = "vol1";
 

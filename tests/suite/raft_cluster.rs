@@ -14,8 +14,8 @@ use cfs_master::ids::{Index, MasterId, Term};
 use cfs_master::raft::frame::Frame;
 use cfs_master::raft::message::Envelope;
 use cfs_master::raft::{
-    start, Change, Entry, Membership, Options, Payload, ProposeError, Raft, Reader, Refusal, Role,
-    StartError, State, StateMachine, Stopped,
+    Change, Entry, Membership, Options, Payload, ProposeError, Raft, Reader, Refusal, Role,
+    StartError, State, StateMachine, Stopped, start,
 };
 use raft::eraftpb::{Message, MessageType};
 use std::collections::{BTreeMap, BTreeSet};

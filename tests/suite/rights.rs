@@ -7,7 +7,7 @@ use cfs_master::api::table::routes;
 use cfs_master::model::{Counter, Volume};
 use http::Method;
 use md5::{Digest, Md5};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 /// Code of `no permission`.
@@ -176,7 +176,7 @@ async fn token(bench: &Bench, role: &str, volume: &str) -> String {
 }
 
 fn auth_key(volume: &Volume) -> String {
-    format!("{:x}", Md5::digest(&volume.owner))
+    cfs_master::go::text::hex(&Md5::digest(&volume.owner))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,7 +1,7 @@
 //! Every grant against every need. The truth is the manual's table of roles.
 
 use cfs_master::api::guard::Principal;
-use cfs_master::internal::plan::world::{choices::for_all, World};
+use cfs_master::internal::plan::world::{World, choices::for_all};
 use cfs_master::master::rights::hash;
 use cfs_master::model::Role::{self, *};
 use cfs_master::model::{Proof, Right};

@@ -1,7 +1,7 @@
 //! Both sides of every seam keep one contract: here tokio, its sockets and RocksDB run the cases
 //! that `sim/tests/directed/contract.rs` runs in the simulated world.
 
-use cfs_master::env::{tokio::production, BoxFuture};
+use cfs_master::env::{BoxFuture, tokio::production};
 use cfs_sim::contract::Bench;
 use std::net::IpAddr;
 

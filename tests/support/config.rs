@@ -1,6 +1,6 @@
 //! How the masters of a test are configured: on 127.0.NET.1 and up.
 
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::path::Path;
 
 /// `ip:port` of a master's HTTP service.

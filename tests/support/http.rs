@@ -1,7 +1,7 @@
 //! One HTTP/1.1 request to a master, raw: odd targets and bodies must reach it as they are.
 
 use cfs_master::env::{Elapsed, Env, Mono};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

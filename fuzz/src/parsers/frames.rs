@@ -14,11 +14,11 @@ pub fn raft_frame(input: &[u8]) {
     let start = [*b"cfsr", [1, *kind, 0, 0], (body.len() as u32).to_be_bytes()].concat();
     let checksum = crc32fast::hash(&[&start, body].concat());
     let Some(frame) = decode(&[&start[..], &checksum.to_be_bytes(), body].concat()) else { return };
-    if let Frame::Message(envelope) = &frame {
-        if let Some(message) = envelope.message.as_ref().filter(|_| is_sound(envelope)) {
-            let mut entries = message.entries.iter().zip(message.index + 1..);
-            assert!(entries.all(|(it, index)| it.index == index), "raft-rs would panic");
-        }
+    if let Frame::Message(envelope) = &frame
+        && let Some(message) = envelope.message.as_ref().filter(|_| is_sound(envelope))
+    {
+        let mut entries = message.entries.iter().zip(message.index + 1..);
+        assert!(entries.all(|(it, index)| it.index == index), "raft-rs would panic");
     }
     let mut written = Vec::new();
     frame.encode(&mut written);

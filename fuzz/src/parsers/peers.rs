@@ -1,16 +1,16 @@
 //! Responses of nodes that decide about data, and both sides of the verifier protocol.
 
-use super::site::{self, json_body, message, Site, PEER_IP};
-use base64::prelude::{Engine, BASE64_STANDARD};
+use super::site::{self, PEER_IP, Site, json_body, message};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::{Buf, Bytes};
 use cfs_master::env::Listener;
 use cfs_master::ids::PartitionId;
 use cfs_master::nodes::meta_dump::{Item, Replica, Row};
 use cfs_master::nodes::read::Reader;
-use cfs_master::verifier::{ask, Hashes, Order, Verifier};
+use cfs_master::verifier::{Hashes, Order, Verifier, ask};
 use cfs_master::wire::packet::Packet;
 use cfs_master::wire::result_code::ResultCode;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use std::future::Future;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

@@ -3,8 +3,8 @@
 use super::parts;
 use cfs_master::go::json;
 use cfs_master::internal::wire::report::{
-    heartbeat_sender, DataNodeHeartbeatResponse, Incoming, PostedHeartbeat, Response, Unread,
-    UnreadReport,
+    DataNodeHeartbeatResponse, Incoming, PostedHeartbeat, Response, Unread, UnreadReport,
+    heartbeat_sender,
 };
 use cfs_master::wire::opcode::Opcode;
 

@@ -1,14 +1,14 @@
 //! Requests to a whole simulated master with nodes and volumes.
 
 use super::parts;
-use super::site::{self, json_body, message, Site};
-use base64::prelude::{Engine, BASE64_STANDARD};
+use super::site::{self, Site, json_body, message};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use cfs_master::api::{auth, auth_key};
 use cfs_master::state::invariants;
 use cfs_sim::run::options::Options;
-use cfs_sim::run::{master_addr, Cluster};
-use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
-use serde_json::{json, Value};
+use cfs_sim::run::{Cluster, master_addr};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value, json};
 use std::time::Duration;
 
 /// The service key, and that of sessions.

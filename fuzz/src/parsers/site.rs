@@ -5,7 +5,7 @@ use cfs_sim::run::Cluster;
 use cfs_sim::world::{self, World};
 use futures::future::LocalBoxFuture;
 use std::cell::RefCell;
-use std::sync::mpsc::{channel, Sender};
+use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::OnceCell;

@@ -1,6 +1,6 @@
 //! The configuration file, and the values that are read as Go reads them.
 
-use base64::prelude::{Engine, BASE64_STANDARD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use cfs_master::config::Config;
 use cfs_master::go::{self, date, duration, json, number};
 use cfs_master::wire::request::Extent;

@@ -1,9 +1,9 @@
 //! A10, for every route that changes something: a refusal or a dry run has committed nothing, and a
 //! success has left an audit record. The record is committed with the first change of its request.
 
-use super::exemptions::Exemption;
 use super::Violation;
-use crate::run::history::{Outcome, NO_CODE};
+use super::exemptions::Exemption;
+use crate::run::history::{NO_CODE, Outcome};
 use cfs_master::api::route::{Effect, Role};
 use cfs_master::api::table::find;
 use cfs_master::env::{Batch, Op};

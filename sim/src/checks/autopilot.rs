@@ -1,11 +1,11 @@
 //! P1 to P7: what must hold for each move that the autopilot starts.
 
+use super::Violation;
 use super::exemptions::Exemption;
-use super::ground::{distinct, machine, Ground};
+use super::ground::{Ground, distinct, machine};
 use super::placement::first;
 use super::slots::{has_copied, lacks_quorum};
-use super::Violation;
-use cfs_master::internal::plan::autopilot::{record_of, Cause, Kept};
+use cfs_master::internal::plan::autopilot::{Cause, Kept, record_of};
 use cfs_master::internal::plan::moves::origin::Origin;
 use cfs_master::internal::wire::release::Release;
 use cfs_master::limits::GIB;
@@ -201,7 +201,7 @@ pub fn budgets(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::ground::tests::{addr, move_to, Stage};
+    use crate::checks::ground::tests::{Stage, addr, move_to};
     use cfs_master::model::{Autopilot, AutopilotSettings};
 
     #[test]

@@ -1,6 +1,6 @@
 //! B3: a backup from any moment has exactly the records of its index, and can be restored and exported.
 
-use super::{contents, Violation};
+use super::{Violation, contents};
 use cfs_master::env::storage::Pair;
 use cfs_master::import;
 use cfs_master::model::key;

@@ -7,10 +7,10 @@
 //! **The rule of evidence:** the master answers for what reachable nodes could have shown it when the
 //! attempt began. [`was_visible`] applies it, and [`Exemption::NoEvidence`] counts it.
 
+use super::Violation;
 use super::copies::{counted, is_declared_verified};
 use super::diff::changes;
 use super::exemptions::Exemption;
-use super::Violation;
 use crate::nodes::{Cause, Fleet, Holding, Holdings, Page};
 use crate::tally;
 use cfs_master::ids::PartitionId;

@@ -1,11 +1,11 @@
 //! P8: the cause that the autopilot states for a move is true.
 
-use super::ground::{distinct, machine, Ground};
 use super::Violation;
+use super::ground::{Ground, distinct, machine};
 use cfs_master::internal::plan::moves::origin::Origin;
 use cfs_master::internal::wire::release::Release;
 use cfs_master::model::{Move, PartitionKind};
-use cfs_master::plan::autopilot::{record_of, Cause};
+use cfs_master::plan::autopilot::{Cause, record_of};
 
 /// `space` relieves a disk down to 85 %. A report may still count replicas that have left.
 const NEARLY_FULL_PERCENT: u64 = 78;
@@ -68,7 +68,7 @@ fn may_hold(ground: &Ground<'_>, mv: &Move, cause: Cause) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::ground::tests::{move_to, Stage};
+    use crate::checks::ground::tests::{Stage, move_to};
 
     #[test]
     fn a_cause_that_is_not_true_is_seen() {

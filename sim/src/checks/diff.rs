@@ -1,7 +1,7 @@
 //! The records of a table that differ between two states.
 
-use imbl::ordmap::DiffItem;
 use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
 use std::sync::Arc;
 
 /// Records that are in `to` and not, or not so, in `from`.

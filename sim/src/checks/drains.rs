@@ -1,9 +1,9 @@
 //! G15: a drain does not fail while one of its partitions only waits for another move. P5 and P6: it keeps the
 //! budgets and the fill limit of `heal`.
 
+use super::Violation;
 use super::ground::Ground;
 use super::slots::is_idle;
-use super::Violation;
 use cfs_master::model::{DecommissionDisk, DecommissionStatus, Move, PartitionKind, Phase};
 use cfs_master::plan::autopilot::record_of;
 

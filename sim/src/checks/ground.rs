@@ -119,11 +119,7 @@ impl<'a> Ground<'a> {
     }
 
     pub fn size(&self, (kind, id): PartitionKey) -> u64 {
-        if kind == PartitionKind::Data {
-            self.fleet.usage(id.0).0
-        } else {
-            0
-        }
+        if kind == PartitionKind::Data { self.fleet.usage(id.0).0 } else { 0 }
     }
 
     pub fn rack_level(&self) -> u64 {

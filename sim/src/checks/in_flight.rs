@@ -31,7 +31,12 @@ impl InFlight {
     ) -> Result<(), Violation> {
         super::ran("in_flight");
         match self.until.get(&(key, addr.to_owned())).filter(|until| **until > now) {
-            Some(until) => Err(Violation::new("T9", format!("the leftover of {kind:?} partition {id} on {addr} is cleared, with a request in flight until {until:?}"))),
+            Some(until) => Err(Violation::new(
+                "T9",
+                format!(
+                    "the leftover of {kind:?} partition {id} on {addr} is cleared, with a request in flight until {until:?}"
+                ),
+            )),
             None => Ok(()),
         }
     }

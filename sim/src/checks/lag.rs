@@ -35,9 +35,9 @@ mod tests {
         let mut is_good = |(millis, commit, applied)| {
             lag.observe(Duration::from_millis(millis), commit, applied).is_ok()
         };
-        assert!([(0, 5, 5), (5_000, 6, 5), (5_900, 8, 6), (6_800, 9, 7)]
-            .into_iter()
-            .all(&mut is_good));
+        assert!(
+            [(0, 5, 5), (5_000, 6, 5), (5_900, 8, 6), (6_800, 9, 7)].into_iter().all(&mut is_good)
+        );
         assert!(!is_good((7_000, 9, 7)));
     }
 }

@@ -139,7 +139,7 @@ impl Ledger {
             let reached = match (outcome, position) {
                 (Outcome::Committed(attempt), Some(at)) if applied[at - 1] == *attempt => at,
                 (Outcome::Committed(_), _) => {
-                    return Err(format!("operation {op} was acknowledged, and is lost"))
+                    return Err(format!("operation {op} was acknowledged, and is lost"));
                 }
                 (_, Some(_)) => return Err(format!("operation {op} was refused, and was applied")),
                 (Outcome::Refused, None) => 0,

@@ -3,8 +3,8 @@
 //! A call of unknown outcome may take effect at any time after it began, or never; a refused one
 //! has none.
 
-use super::exemptions::Exemption;
 use super::Violation;
+use super::exemptions::Exemption;
 use crate::run::history::{Event, Op, Outcome, Seen};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -6,8 +6,8 @@
 //! * R4 committed means on a synced quorum.
 //! * R5 a committed entry never changes.
 
-use super::exemptions::Exemption;
 use super::Violation;
+use super::exemptions::Exemption;
 use std::collections::BTreeMap;
 
 /// An entry of a log: its term, and a hash over all of it.
@@ -100,7 +100,10 @@ impl Logs {
         if !Exemption::ReplacedDisk.applies(is_replaced && holders + 1 == quorum)
             && holders < quorum
         {
-            let text = format!("entry {commit} of term {} is committed and on {holders} disks, {quorum} are a quorum", entry.term);
+            let text = format!(
+                "entry {commit} of term {} is committed and on {holders} disks, {quorum} are a quorum",
+                entry.term
+            );
             return Err(Violation::new("R4", text));
         }
         self.judge_leaders(views)

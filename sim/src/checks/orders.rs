@@ -4,7 +4,7 @@ use super::Violation;
 use crate::nodes::Kind;
 use cfs_master::model::Volume;
 use cfs_master::state::State;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 
 /// Judges the heartbeat request that the node at `addr` has got last.
 pub fn check(state: &State, (kind, addr): (Kind, &str), told: &Value) -> Result<(), Violation> {

@@ -1,8 +1,8 @@
 //! G11: the hosts of a new partition keep every rule of placement. G12: so does each target that the master
 //! chooses for a move. Only a repair may break a rule of zones or racks, and only for lack of a spare node.
 
-use super::ground::{distinct, machine, Ground, Site, RESERVE};
 use super::Violation;
+use super::ground::{Ground, RESERVE, Site, distinct, machine};
 use cfs_master::model::{Duty, MediaType, Move, PartitionKind, Phase, Volume};
 
 /// The first flaw that is there.
@@ -174,7 +174,7 @@ fn target_flaw(ground: &Ground<'_>, mv: &Move) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::ground::tests::{addr, move_to, Stage};
+    use crate::checks::ground::tests::{Stage, addr, move_to};
     use cfs_master::ids::VolumeId;
 
     #[test]

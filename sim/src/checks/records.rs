@@ -6,7 +6,7 @@ use cfs_master::env::{Batch, Op};
 use cfs_master::ids::PartitionId;
 use cfs_master::internal::plan::fence;
 use cfs_master::model::Damage;
-use cfs_master::model::{key, Key, Move, PartitionKind, Phase};
+use cfs_master::model::{Key, Move, PartitionKind, Phase, key};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

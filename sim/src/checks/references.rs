@@ -1,6 +1,6 @@
 //! G2 for records that may outlive their subject: when one is added, the node, volume or partition that it names exists.
 
-use super::{diff, Violation};
+use super::{Violation, diff};
 use cfs_master::state::State;
 use imbl::OrdMap;
 use std::fmt::Debug;

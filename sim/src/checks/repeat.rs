@@ -40,8 +40,10 @@ mod tests {
     fn another_id_and_an_id_used_up_are_seen() {
         let one = Registered { nodes: [("a".to_owned(), 7)].into(), last_id: 9 };
         assert_eq!(check(&one, &one.clone()), Ok(()));
-        assert!(check(&one, &Registered { nodes: [("a".to_owned(), 8)].into(), ..one.clone() })
-            .is_err());
+        assert!(
+            check(&one, &Registered { nodes: [("a".to_owned(), 8)].into(), ..one.clone() })
+                .is_err()
+        );
         assert!(check(&one, &Registered { last_id: 10, ..one.clone() }).is_err());
     }
 }

@@ -1,7 +1,7 @@
 //! What must outlive a disaster. B1: no replica that held acknowledged data is deleted or set aside.
 //! B2: in the end the records lead to all of it.
 
-use super::{copies, Violation};
+use super::{Violation, copies};
 use crate::nodes::{Deletion, Kind, NodeView};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{PartitionKey, PartitionKind};
@@ -25,11 +25,7 @@ pub struct Kept {
 pub struct Estate(pub BTreeMap<PartitionKey, Kept>);
 
 fn kind_of(kind: Kind) -> PartitionKind {
-    if kind == Kind::Data {
-        PartitionKind::Data
-    } else {
-        PartitionKind::Meta
-    }
+    if kind == Kind::Data { PartitionKind::Data } else { PartitionKind::Meta }
 }
 
 impl Estate {

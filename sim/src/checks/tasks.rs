@@ -2,7 +2,7 @@
 
 use super::Violation;
 use std::collections::BTreeMap;
-use xxhash_rust::xxh3::{xxh3_128_with_seed, xxh3_64};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
 /// How often a task is sent at most.
 pub const SENDS_MAX: u32 = 5;

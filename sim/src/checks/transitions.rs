@@ -87,7 +87,7 @@ pub fn replica_count(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::ground::tests::{Stage, KEY};
+    use crate::checks::ground::tests::{KEY, Stage};
     use cfs_master::model::Volume;
 
     #[test]

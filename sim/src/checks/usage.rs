@@ -1,7 +1,7 @@
 //! T5: a directory or user that is over the limit stays stopped on all meta nodes, whoever leads.
 
 use super::Violation;
-use crate::nodes::{Order, LIMITED_VOLUME};
+use crate::nodes::{LIMITED_VOLUME, Order};
 use cfs_master::limits::CHECK_INTERVAL;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -30,7 +30,9 @@ pub fn partitions(volume: &str, shown: &Value, truths: &[Truth]) -> Result<(), V
         });
         if !is_true {
             let (id, writable, view) = (truth.id, truth.is_writable, view.unwrap_or(&Value::Null));
-            let text = format!("partition {id} of {volume} has leader {leader:?}, writable: {writable:?}; clients see {view}");
+            let text = format!(
+                "partition {id} of {volume} has leader {leader:?}, writable: {writable:?}; clients see {view}"
+            );
             return Err(Violation::new("A11", text));
         }
     }

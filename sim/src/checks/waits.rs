@@ -2,17 +2,17 @@
 //!
 //! Work that truly waits for something that does not end by itself *stands*. A run does not wait for it.
 
+use super::Violation;
 use super::autopilot::is_in_window;
 use super::ground::Ground;
 use super::slots::is_paused;
-use super::Violation;
-use cfs_master::internal::plan::autopilot::{record_of, Kept, Obstacle};
+use cfs_master::internal::plan::autopilot::{Kept, Obstacle, record_of};
 use cfs_master::internal::plan::waits::{Awaits, Reason};
 use cfs_master::limits::{GIB, GROUP_VERSION};
 use cfs_master::master::moves::LeftoverKey;
 use cfs_master::model::{Brake, Duty, Move, PartitionKey, PartitionKind, Phase, QuietKind};
 use std::collections::{BTreeMap, BTreeSet};
-use std::mem::{discriminant, Discriminant};
+use std::mem::{Discriminant, discriminant};
 use std::time::Duration;
 
 /// For the requests that follow a wait before the next one is shown, seconds.
@@ -64,7 +64,7 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
     let given = |is_true| unless(is_true, OUTDATED_FOR);
     let is_down = |addr: &str| ground.fleet.down_for(addr).is_some();
     let lacks_another =
-        || ground.hosts(key, &[node]).iter().any(|it| !ground.fleet.serves(it.addr, key.1 .0));
+        || ground.hosts(key, &[node]).iter().any(|it| !ground.fleet.serves(it.addr, key.1.0));
     let is_damaged = key.0 == PartitionKind::Data && state.damage.contains_key(&key.1);
     let has_no_spare = || {
         let named = mv.filter(|it| it.to_given && matches!(work, Work::Move(_)));
@@ -162,7 +162,7 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
             _ => given(is_damaged || lacks_another()),
         },
         // A target that is down is given up after five minutes.
-        TargetDown { to } | NotAvailable { to } if !ground.fleet.serves(to, key.1 .0) => {
+        TargetDown { to } | NotAvailable { to } if !ground.fleet.serves(to, key.1.0) => {
             Truth::Timer(300)
         }
         _ if reason.awaits() == Awaits::Node => given(
@@ -246,7 +246,7 @@ fn is_blocked(ground: &Ground<'_>, work: &Work) -> bool {
     };
     let to = mv.map_or("", |it| &it.to.addr);
     let (live, out): (Vec<_>, Vec<_>) =
-        ground.hosts(key, &[to]).into_iter().partition(|it| ground.fleet.serves(it.addr, key.1 .0));
+        ground.hosts(key, &[to]).into_iter().partition(|it| ground.fleet.serves(it.addr, key.1.0));
     // The hosts of a data partition can drop a new member by force.
     let is_meta = key.0 == PartitionKind::Meta;
     let members = live.len() + out.len() + usize::from(is_meta && !to.is_empty());
@@ -388,7 +388,7 @@ fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::ground::tests::{addr, move_to, Stage, KEY};
+    use crate::checks::ground::tests::{KEY, Stage, addr, move_to};
     use cfs_master::model::Autopilot;
 
     /// Whether a move may show this reason for so many seconds, and whether it stands then.

@@ -1,12 +1,12 @@
 //! Cases of the Storage seam.
 
 use super::Bench;
+use Durability::{Buffered, Synced};
 use cfs_master::env::storage::Pair;
 use cfs_master::env::{Batch, Durability, Store, View};
 use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
-use Durability::{Buffered, Synced};
 
 async fn open(bench: &Bench, name: &str) -> Arc<dyn Store> {
     bench.env.storage.open(&bench.dir.join(name)).await.expect("opens")

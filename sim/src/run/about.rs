@@ -2,8 +2,8 @@
 
 use super::history::{Event, Op};
 use super::watch::Watch;
-use crate::checks::records::names_it;
 use crate::checks::Violation;
+use crate::checks::records::names_it;
 use crate::world::trace::{self, What};
 use std::time::Duration;
 

@@ -16,10 +16,10 @@ use super::report::Verdict;
 use super::transactions::Clients;
 use super::workload::Step;
 
-use crate::checks::{bounds, contents, Violation};
+use crate::checks::{Violation, bounds, contents};
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
-use crate::world::trace::What;
 use crate::world::World;
+use crate::world::trace::What;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The CPU limit of a run. A task that never yields stops virtual time, so no virtual deadline ends it.
 
-use rustix::time::{clock_gettime, ClockId};
+use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 
 /// Exit code of a run that has reached its limit.

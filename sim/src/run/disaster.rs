@@ -9,7 +9,7 @@ mod restoring;
 mod rolling;
 
 use super::caller::History;
-use super::cluster::{master_addr, Cluster};
+use super::cluster::{Cluster, master_addr};
 use super::fault::Planned;
 use super::hostile::Villain;
 use super::inject::Injector;
@@ -17,8 +17,8 @@ use super::observe::Observer;
 use super::operator::Operator;
 use super::options::{Disaster, Options};
 use super::report::Verdict;
-use crate::checks::survival::Estate;
 use crate::checks::Violation;
+use crate::checks::survival::Estate;
 use crate::http;
 use crate::nodes::Kind;
 use crate::world::entropy::Stream;
@@ -29,7 +29,7 @@ use bytes::Bytes;
 use cfs_master::env::Env;
 use cfs_master::model::PartitionKind;
 use cfs_master::state::State;
-use futures::future::{select, Either};
+use futures::future::{Either, select};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -129,9 +129,8 @@ impl Scene {
             let judged =
                 observer.look(cluster, None).and_then(|()| observer.look_at_bounds(cluster));
             let is_calm = self.now() >= self.faults_end;
-            let judged =
-                judged
-                    .and_then(|()| if is_calm { observer.look_at_waits(cluster) } else { Ok(()) });
+            let judged = judged
+                .and_then(|()| if is_calm { observer.look_at_waits(cluster) } else { Ok(()) });
             let found = &mut self.watch.lock().expect("lock").found;
             *found = found.take().or(judged.err());
         }
@@ -285,7 +284,7 @@ impl Scene {
                     if why.text.contains("has the members")
                         && self.now() < since + MEMBERS_CHECKED_WITHIN => {}
                 Err(why) if state.moves.is_empty() && state.leftovers.is_empty() => {
-                    return Err(why.into())
+                    return Err(why.into());
                 }
                 Err(why) => self.converges(since, why.text)?,
             }

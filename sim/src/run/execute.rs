@@ -4,11 +4,11 @@ mod advised;
 mod healed;
 
 use super::about;
-use super::caller::{Caller, History, ANSWER_WITHIN};
+use super::caller::{ANSWER_WITHIN, Caller, History};
 use super::calm::{ANSWERS_EVERY, ANSWERS_EVERY_WHEN_BUSY};
 use super::certificates::Authority;
 use super::client::Client;
-use super::cluster::{client_ip, master_addr, Cluster};
+use super::cluster::{Cluster, client_ip, master_addr};
 use super::conditions::Condition;
 use super::crash_point::{CrashPoint, STATE_DIR};
 use super::fault::{Fault, Loss, Planned};
@@ -29,9 +29,9 @@ use super::report::{Report, Verdict};
 use super::tenant::Tenant;
 use super::together::Pair;
 use super::watch::Watch;
-use super::writer::{Writer, WRITE_EVERY};
+use super::writer::{WRITE_EVERY, Writer};
 use crate::checks::exemptions::{self, Exemption, Tallies};
-use crate::checks::{patience, Violation};
+use crate::checks::{Violation, patience};
 use crate::tally;
 use crate::world::trace::{self, What};
 use crate::world::{self, HostId, World};
@@ -263,11 +263,7 @@ impl Run {
                     .filter(is_served)
                     .filter(|it| it.op.is_write())
                     .count();
-                if writes < self.options.writes_min {
-                    Verdict::Quiet
-                } else {
-                    Verdict::Passed
-                }
+                if writes < self.options.writes_min { Verdict::Quiet } else { Verdict::Passed }
             }
         };
         self.world().note(None, What::Mark(verdict.to_string()));
@@ -448,7 +444,7 @@ impl Run {
     }
 
     /// A caller with this number, for a host whose programs see this Env.
-    fn caller(&self, number: usize) -> impl FnOnce(Env) -> Caller {
+    fn caller(&self, number: usize) -> impl FnOnce(Env) -> Caller + use<> {
         let masters = (0..self.options.masters).map(master_addr).collect();
         let (zones, nodes, history) =
             (self.options.zones, self.cluster.fleet().kinds(), self.history.clone());

@@ -50,6 +50,6 @@ use setup::{cluster, decommissioned, inherited, released};
 use setup::{keys, parts, swarm};
 
 #[cfg(madsim)]
-pub use cluster::{master_addr, Cluster};
+pub use cluster::{Cluster, master_addr};
 #[cfg(madsim)]
-pub use execute::{execute, Finished};
+pub use execute::{Finished, execute};

@@ -38,8 +38,8 @@ use super::options::Options;
 use super::report::Verdict;
 use crate::checks::Violation;
 use crate::tally;
-use crate::world::entropy::Stream;
 use crate::world::World;
+use crate::world::entropy::Stream;
 use desk::Desk;
 
 pub use super::request::AUTH_KEY;

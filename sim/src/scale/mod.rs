@@ -4,11 +4,11 @@ mod model;
 mod shape;
 mod verification;
 
-use cfs_master::master::rehearsal::{plan, rehearse, Engine, Event, Link, Scheduled, Snapshot};
+use cfs_master::master::rehearsal::{Engine, Event, Link, Scheduled, Snapshot, plan, rehearse};
 use cfs_master::model::{AutopilotSettings, Duty};
-use cfs_master::plan::autopilot::{record_of, WhatIf};
+use cfs_master::plan::autopilot::{WhatIf, record_of};
 use model::Model;
-use shape::{addr, Shape, NODE_BYTES, SET_SIZE};
+use shape::{NODE_BYTES, SET_SIZE, Shape, addr};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;

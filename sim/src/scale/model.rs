@@ -6,7 +6,7 @@ use crate::world::entropy::Stream;
 use cfs_master::ids::PartitionId;
 use cfs_master::master::rehearsal::{Engine, Event, Link};
 use cfs_master::plan::autopilot::ROUND_INTERVAL;
-use rustix::time::{clock_gettime, ClockId};
+use rustix::time::{ClockId, clock_gettime};
 use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;

@@ -1,12 +1,12 @@
 //! How verification and scrubs grow with the cluster, with verifiers.
 
-use super::shape::{addr, Shape, DISK_BYTES};
-use super::{highest, Figure, Model, DAY, HOUR, MINUTE, NODES};
+use super::shape::{DISK_BYTES, Shape, addr};
+use super::{DAY, Figure, HOUR, MINUTE, Model, NODES, highest};
 use cfs_master::features::scrub::rules::window::{
-    lanes, sort_by_backlog, Window, BY_MASTERS_MAX, OWED_STEP_BYTES, OWED_WIDTH, STEP_BYTES, WIDTH,
+    BY_MASTERS_MAX, OWED_STEP_BYTES, OWED_WIDTH, STEP_BYTES, WIDTH, Window, lanes, sort_by_backlog,
 };
 use cfs_master::internal::plan::overdue::at_risk;
-use cfs_master::internal::plan::reading::{time_for, Reading};
+use cfs_master::internal::plan::reading::{Reading, time_for};
 use cfs_master::master::rehearsal::{Event, Link};
 use cfs_master::model::{ScrubRun, ScrubSettings};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,7 @@
 //! The clock of a host: monotonic time that may run fast or slow, and a wall clock that may jump.
 
-use super::timers::{Sleep, Timers};
 use super::HostId;
+use super::timers::{Sleep, Timers};
 use cfs_master::env::{Clock, Mono, Wall};
 use std::future::Future;
 use std::pin::Pin;

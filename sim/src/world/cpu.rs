@@ -2,8 +2,8 @@
 //! of a host's program, or that of work which the program gave a thread of its own. A task that takes
 //! the lock of the leader's memory keeps its thread busy until the holders before it are done.
 
-use super::timers::Timers;
 use super::HostId;
+use super::timers::Timers;
 use cfs_master::limits::work;
 use std::cell::Cell;
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@
 
 use super::memory;
 use super::probe::{Place, Point, Seen, Verdict};
-use super::trace::{hash_bytes, hash_word, What};
+use super::trace::{What, hash_bytes, hash_word};
 use super::{HostId, Shared};
 use cfs_master::env::storage::Pair;
 use cfs_master::env::{Batch, BoxFuture, Durability, Op, Storage, Store, StoreError, View};
@@ -532,11 +532,11 @@ impl Store for OpenStore {
 impl Drop for OpenStore {
     fn drop(&mut self) {
         let mut state = self.disk.state.lock().expect("lock");
-        if let Some(files) = state.stores.get_mut(self.dir.as_os_str()) {
-            if files.opened == Some(self.opening) {
-                files.opened = None;
-                files.failed = false;
-            }
+        if let Some(files) = state.stores.get_mut(self.dir.as_os_str())
+            && files.opened == Some(self.opening)
+        {
+            files.opened = None;
+            files.failed = false;
         }
     }
 }

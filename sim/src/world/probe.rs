@@ -1,7 +1,7 @@
 //! Injects faults at exact steps. Every disk and network step passes a probe. A hook there can fail
 //! the step, stall it, or crash its host just before or after it.
 
-use super::{memory, HostId};
+use super::{HostId, memory};
 use cfs_master::env::Batch;
 use std::path::Path;
 use std::sync::Mutex;

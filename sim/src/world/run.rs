@@ -6,7 +6,7 @@ use super::hosts::World;
 use super::timers::Timers;
 use madsim::runtime::{Handle, Runtime};
 use madsim::time::TimeHandle;
-use std::future::{poll_fn, Future};
+use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};

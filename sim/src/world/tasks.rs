@@ -1,15 +1,15 @@
 //! The Tasks seam of a host's program, whose tasks can be made to panic and to take time.
 
+use super::HostId;
 use super::cpu::{self, Cpu, Thread};
 use super::memory::{self, Memory, Task};
-use super::HostId;
 use cfs_master::env::{BoxFuture, TaskHandle, Tasks};
 use futures::FutureExt;
 use madsim::runtime::NodeHandle;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
-use std::panic::{resume_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 

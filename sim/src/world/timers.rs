@@ -2,8 +2,8 @@
 //! the queue, and a callback needs no task of its own; madsim's timers can do neither, so they only
 //! ring the alarm for what is due next (`run.rs`).
 
-use super::memory;
 use super::HostId;
+use super::memory;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;

@@ -2,8 +2,8 @@
 //! runs with the same hash did the same things at the same times; the last events are kept for the
 //! report.
 
-use super::entropy::mix;
 use super::HostId;
+use super::entropy::mix;
 use std::collections::VecDeque;
 use std::fmt;
 use std::fs::File;

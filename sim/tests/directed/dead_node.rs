@@ -1,10 +1,10 @@
 //! A data node that does not come back.
 
-use crate::support::partition::{on_partition, AGED};
+use crate::support::partition::{AGED, on_partition};
 use crate::support::{done, led, visitor};
 use cfs_master::limits::NODE_GIVEN_UP_AFTER;
-use cfs_sim::run::options::Options;
 use cfs_sim::run::Cluster;
+use cfs_sim::run::options::Options;
 use cfs_sim::world::{self, Crash};
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Drains and moves that an operator interrupts, or that meet each other.
 
 use crate::support::led;
-use crate::support::partition::{on_partition, on_single_master, AGED};
+use crate::support::partition::{AGED, on_partition, on_single_master};
 use cfs_master::model::Phase;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Kind, Mishap, Write};

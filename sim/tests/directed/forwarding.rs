@@ -1,7 +1,7 @@
 //! Requests to a master that does not lead.
 
 use crate::support::led;
-use crate::support::partition::{on_partition, OnPartition, AGED};
+use crate::support::partition::{AGED, OnPartition, on_partition};
 use ::http::Method;
 use cfs_sim::http;
 use cfs_sim::run::master_addr;

@@ -1,7 +1,7 @@
 //! Requests that take effect later than they seem to: after an error, after a timeout, or after their
 //! volume was marked deleted.
 
-use crate::support::partition::{on_partition, OnPartition, AGED};
+use crate::support::partition::{AGED, OnPartition, on_partition};
 use crate::support::{led, reply};
 use cfs_master::ids::PartitionId;
 use cfs_master::master::users::update_user_policy;

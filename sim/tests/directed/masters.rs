@@ -1,6 +1,6 @@
 //! Masters that crash, stall or are cut off at an exact step.
 
-use crate::support::partition::{on_partition, AGED, TICK};
+use crate::support::partition::{AGED, TICK, on_partition};
 use crate::support::{done, led, reply, visitor};
 use ::http::Method;
 use bytes::Bytes;
@@ -12,7 +12,7 @@ use cfs_sim::nodes::Mishap;
 use cfs_sim::run::conditions::Condition;
 use cfs_sim::run::crash_point::CrashPoint;
 use cfs_sim::run::options::Options;
-use cfs_sim::run::{master_addr, Cluster};
+use cfs_sim::run::{Cluster, master_addr};
 use cfs_sim::world::network::link::Latency;
 use cfs_sim::world::probe::Verdict;
 use cfs_sim::world::{self, Crash};
@@ -33,11 +33,7 @@ fn a_bootstrap_survives_a_kill_and_then_a_power_loss() {
                 world.set_hook(Some(Box::new(move |_, point, place| {
                     let is_step = CrashPoint::of(point, place) == Some(step);
                     skipped -= i64::from(is_step);
-                    if is_step && skipped < 0 {
-                        verdict
-                    } else {
-                        Verdict::Go
-                    }
+                    if is_step && skipped < 0 { verdict } else { Verdict::Go }
                 })));
                 cluster.start_master(0);
                 world.sleep(SEC * 5).await;

@@ -13,7 +13,7 @@ use cfs_master::wire::opcode::Opcode;
 use cfs_sim::http;
 use cfs_sim::nodes::{Fleet, Kind, Mishap, NodeView};
 use cfs_sim::run::options::{Options, Profile};
-use cfs_sim::run::{master_addr, Cluster};
+use cfs_sim::run::{Cluster, master_addr};
 use cfs_sim::world::entropy::Stream;
 use cfs_sim::world::{self, Crash, World};
 use std::collections::BTreeSet;
@@ -133,7 +133,7 @@ async fn run(world: World, seed: u64) {
     let goes_wrong = stream.chance(600);
     if goes_wrong {
         for addr in fleet.addrs() {
-            fleet.mishap(Some(&addr), mishap.0 .0, mishap.1, 1);
+            fleet.mishap(Some(&addr), mishap.0.0, mishap.1, 1);
         }
     }
     let dies = stream.chance(700);

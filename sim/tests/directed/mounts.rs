@@ -2,11 +2,11 @@
 
 use crate::scrub::scrub;
 use crate::support::led;
-use crate::support::partition::{on_single_master, OnPartition, AGED};
+use crate::support::partition::{AGED, OnPartition, on_single_master};
 use cfs_sim::nodes::Damage;
 use cfs_sim::run::mount::Mount;
-use cfs_sim::world::entropy::Stream;
 use cfs_sim::world::Crash;
+use cfs_sim::world::entropy::Stream;
 use std::future::Future;
 
 /// Does `work` just after the refresh of a mount on this machine.

@@ -9,7 +9,7 @@ use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::task::{AdminTask, EncodedTask, Subject};
 use cfs_sim::nodes::{Fleet, FleetOptions, Mishap, Shape};
 use cfs_sim::world::{self, Crash, HostId, World};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::future::Future;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};

@@ -2,7 +2,7 @@
 //! and operators are told what is too old.
 
 use crate::scrub::{found, scrub};
-use crate::support::partition::{on_partition, on_single_master, OnPartition, AGED};
+use crate::support::partition::{AGED, OnPartition, on_partition, on_single_master};
 use crate::support::{led, reply};
 use cfs_master::internal::wire::release::Release::{self, *};
 use cfs_master::model::{Ending, Evidence, Move, PastMove, Phase, Task};

@@ -1,7 +1,7 @@
 //! Moves and reports on a leader that is behind.
 
 use crate::support::led;
-use crate::support::partition::{on_partition, OnPartition, AGED};
+use crate::support::partition::{AGED, OnPartition, on_partition};
 use cfs_master::env::Stream;
 use cfs_master::limits;
 use cfs_master::model::Phase;

@@ -1,10 +1,10 @@
 //! The autopilot keeps a replica that has reported more data than those that would stay.
 
-use crate::support::partition::{on_partition, OnPartition, AGED};
+use crate::support::partition::{AGED, OnPartition, on_partition};
 use crate::support::reply;
 use cfs_master::limits::GIB;
 use cfs_sim::world::Crash;
-use serde_json::{json, Map};
+use serde_json::{Map, json};
 
 /// The MD5 of the owner's name.
 const UPDATE: &str = "/vol/update?name=vol1&authKey=6384e2b2184bcbf58eccf10ca7a6563c";

@@ -11,7 +11,7 @@ mod repairs;
 mod tickets;
 
 use cfs_sim::run::chores::of_chores;
-use cfs_sim::run::operations::{desk::Desk, Judged};
+use cfs_sim::run::operations::{Judged, desk::Desk};
 use cfs_sim::run::options::Options;
 use futures::future::LocalBoxFuture;
 

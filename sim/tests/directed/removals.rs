@@ -1,7 +1,7 @@
 //! What operators see of the gate for removals, and of backups.
 
 use crate::scrub::scrub;
-use crate::support::partition::{on_partition, AGED};
+use crate::support::partition::{AGED, on_partition};
 use crate::support::reply;
 use cfs_master::features::recovery::run::go_on;
 use cfs_master::ids::PartitionId;

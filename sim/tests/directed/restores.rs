@@ -9,7 +9,7 @@ use cfs_master::{import, restore};
 use cfs_sim::http;
 use cfs_sim::run::crash_point::STATE_DIR;
 use cfs_sim::run::options::Options;
-use cfs_sim::run::{master_addr, Cluster};
+use cfs_sim::run::{Cluster, master_addr};
 use cfs_sim::world::disk::Image;
 use cfs_sim::world::{self, Crash};
 use std::future::Future;

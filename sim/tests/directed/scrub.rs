@@ -1,11 +1,11 @@
 //! The scrubber finds damage, blames only whom it can, and raises no false alarm.
 
-use crate::support::partition::{on_partition, OnPartition, AGED, TICK};
+use crate::support::partition::{AGED, OnPartition, TICK, on_partition};
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Damage, Kind, Write};
 use cfs_sim::run::verifiers::Mood;
 use cfs_sim::world::Crash;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::time::Duration;
 
 const SEC: Duration = Duration::from_secs(1);
@@ -57,11 +57,13 @@ fn a_flipped_byte_is_named_its_replica_stops_leading_and_is_replaced() {
         assert_eq!(scrub(&it, "&repair=true").await["Ok"], true);
         let hosts = it.hosts().await;
         assert!(hosts.len() == 3 && !hosts.contains(&bad), "{hosts:?}");
-        assert!(hosts.iter().all(|host| it
-            .cluster
-            .fleet()
-            .lost_write(Kind::Data, host, it.id)
-            .is_none()));
+        assert!(
+            hosts.iter().all(|host| it
+                .cluster
+                .fleet()
+                .lost_write(Kind::Data, host, it.id)
+                .is_none())
+        );
     });
 }
 

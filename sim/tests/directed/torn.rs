@@ -5,7 +5,7 @@ use ::http::Method;
 use cfs_master::state::State;
 use cfs_sim::http;
 use cfs_sim::run::options::Options;
-use cfs_sim::run::{master_addr, Cluster};
+use cfs_sim::run::{Cluster, master_addr};
 use cfs_sim::world;
 use serde_json::json;
 use std::time::Duration;

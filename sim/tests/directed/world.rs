@@ -196,11 +196,7 @@ fn a_probe_crashes_before_a_sync_and_after_it() {
                 let (host, env) = start(&world, "a", 1).await;
                 let store = env.storage.open(Path::new("/d")).await.expect("opens");
                 world.set_hook(Some(Box::new(move |_, at, _| {
-                    if at == point {
-                        Verdict::Crash
-                    } else {
-                        Verdict::Go
-                    }
+                    if at == point { Verdict::Crash } else { Verdict::Go }
                 })));
                 let acknowledged = Arc::new(Mutex::new(false));
                 let flag = acknowledged.clone();
@@ -226,11 +222,7 @@ fn a_failed_sync_ends_the_store_s_use() {
         let (_, env) = start(&world, "a", 1).await;
         let store = env.storage.open(Path::new("/d")).await.expect("opens");
         world.set_hook(Some(Box::new(|_, at, _| {
-            if at == Point::SyncBegin {
-                Verdict::Fail
-            } else {
-                Verdict::Go
-            }
+            if at == Point::SyncBegin { Verdict::Fail } else { Verdict::Go }
         })));
         assert!(!put(&store, 0, Durability::Synced).await);
         world.set_hook(None);

@@ -16,10 +16,10 @@ use crate::model::{Mode, Proof, Right, Role};
 use crate::mutants::mutant;
 use crate::state::State;
 use crate::view::protection::LackingView;
-use crate::wire::reply::{errors, ApiError};
-use base64::engine::general_purpose::STANDARD;
+use crate::wire::reply::{ApiError, errors};
 use base64::Engine;
-use hmac::{Hmac, Mac};
+use base64::engine::general_purpose::STANDARD;
+use hmac::{Hmac, KeyInit, Mac};
 use http::header::AUTHORIZATION;
 use http::request::Parts;
 use http::{HeaderName, HeaderValue};
@@ -156,7 +156,7 @@ impl Principal {
     }
 
     /// The roles granted to the caller's address.
-    fn local_rights<'a>(&self, state: &'a State) -> impl Iterator<Item = &'a Arc<Right>> {
+    fn local_rights<'a>(&self, state: &'a State) -> impl Iterator<Item = &'a Arc<Right>> + use<'a> {
         let (ip, at) = (self.addr.parse().ok(), self.at);
         let first = (Proof::Address, String::new());
         let ranges = ip.map(|ip| (ip, state.rights.range(first..))).into_iter();

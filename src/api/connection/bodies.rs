@@ -148,7 +148,7 @@ mod tests {
     use super::*;
     use crate::env::tokio::production;
     use crate::env::{Clock, Mono, Wall};
-    use futures::{stream, FutureExt, StreamExt};
+    use futures::{FutureExt, StreamExt, stream};
     use http_body_util::{Full, StreamBody};
     use hyper::body::Frame;
     use std::convert::Infallible;

@@ -1,7 +1,7 @@
 //! Recognizes the headers of a browser, also when a server relays them.
 
-use http::header::{ACCEPT_LANGUAGE, USER_AGENT};
 use http::HeaderMap;
+use http::header::{ACCEPT_LANGUAGE, USER_AGENT};
 
 /// A script can change the `User-Agent` of some browsers, but cannot remove the other headers.
 pub fn is_browser(headers: &HeaderMap) -> bool {

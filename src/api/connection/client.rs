@@ -122,6 +122,7 @@ impl Client {
         }
     }
 
+    #[expect(clippy::result_large_err, reason = "an unsent request comes back for a retry")]
     async fn exchange(
         &self,
         addr: &str,

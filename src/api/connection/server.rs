@@ -29,7 +29,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{mpsc, watch, Semaphore};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tower::ServiceExt;
 
 /// Headers of one request.
@@ -207,7 +207,7 @@ impl Acceptor {
         stream: Stream,
         peer: SocketAddr,
         place: Connection,
-    ) -> impl std::future::Future<Output = ()> + Send + 'static {
+    ) -> impl std::future::Future<Output = ()> + Send + 'static + use<> {
         let (env, router, mut stopping, alive) =
             (self.env.clone(), self.router.clone(), self.stopping.clone(), self.alive.clone());
         let place = Arc::new(place);
@@ -239,12 +239,14 @@ impl Acceptor {
                     Ok::<_, Infallible>(response)
                 }
             });
-            let mut connection = std::pin::pin!(http1::Builder::new()
-                .max_headers(HTTP_HEADERS_MAX)
-                // A client that has sent all it wants to still gets its reply.
-                .half_close(true)
-                .title_case_headers(true)
-                .serve_connection(io, service));
+            let mut connection = std::pin::pin!(
+                http1::Builder::new()
+                    .max_headers(HTTP_HEADERS_MAX)
+                    // A client that has sent all it wants to still gets its reply.
+                    .half_close(true)
+                    .title_case_headers(true)
+                    .serve_connection(io, service)
+            );
             let stop = async move {
                 let _ = stopping.wait_for(|stopping| *stopping).await;
             };

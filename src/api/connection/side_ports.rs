@@ -17,8 +17,8 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use axum::routing::any;
 use axum::{Extension, Router};
-use http::request::Parts;
 use http::StatusCode;
+use http::request::Parts;
 use serde::Serialize;
 use std::sync::Arc;
 

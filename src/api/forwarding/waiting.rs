@@ -11,7 +11,7 @@ use crate::master::Master;
 use crate::mutants::mutant;
 use http::Uri;
 use std::time::Duration;
-use tokio::sync::{watch, Semaphore, SemaphorePermit};
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
 
 /// The same for a request with a ticket, which is refused when it is 10 s old.
 pub const WAITING_WITH_TICKET: Duration = Duration::from_secs(8);

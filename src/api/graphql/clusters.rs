@@ -14,7 +14,7 @@ use crate::master::moves::{DiskDecommission, MetaMove, MetaNodeDecommission, Nod
 use crate::model::{DataNode, DecommissionType, PartitionKind};
 use crate::view::topology::TopologyView;
 use crate::wire::reply::no_node;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 

@@ -447,17 +447,18 @@ mod tests {
             parse("{}").unwrap_err(),
             "Syntax Error GraphQL (1:1) Unexpected empty IN {}\n\n1: {}\n   ^"
         );
-        assert!(parse("{a()}")
-            .unwrap_err()
-            .starts_with("Syntax Error GraphQL (1:3) Unexpected empty IN ()"));
+        assert!(
+            parse("{a()}")
+                .unwrap_err()
+                .starts_with("Syntax Error GraphQL (1:3) Unexpected empty IN ()")
+        );
         assert!(parse("{a} \"x").unwrap_err().contains("Unterminated string."));
         assert!(parse(&"{a".repeat(1000)).unwrap_err().contains("Nested too deep"));
     }
 
     #[test]
     fn a_request_is_read_with_all_its_parts() {
-        let text =
-            "query Q($a: [String!]! = [\"x\"]) { # comment\n one: f(a: $a, b: {c: 1.5}) @skip(if: false) { x ...F ... on T { y } } }\n\
+        let text = "query Q($a: [String!]! = [\"x\"]) { # comment\n one: f(a: $a, b: {c: 1.5}) @skip(if: false) { x ...F ... on T { y } } }\n\
                     fragment F on T { z }";
         let document = parse(text).unwrap();
         assert_eq!((document.operations.len(), document.fragments.len()), (1, 1));

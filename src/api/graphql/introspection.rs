@@ -1,9 +1,9 @@
 //! Introspection: the fields `__schema` and `__type`.
 
-use super::document::definitions::{definitions, FieldDefinition, TypeRef, Types};
+use super::document::definitions::{FieldDefinition, TypeRef, Types, definitions};
 use super::request::Asked;
 use super::schema::{check, check_arguments};
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::cell::Cell;
 use std::sync::LazyLock;
 
@@ -186,15 +186,19 @@ mod tests {
 
     #[test]
     fn a_schema_describes_itself() {
-        let schema =
-            asked("{__schema{queryType{name fields{name args{name type{kind ofType{name}}}}} mutationType{name} types{kind name}}}");
+        let schema = asked(
+            "{__schema{queryType{name fields{name args{name type{kind ofType{name}}}}} mutationType{name} types{kind name}}}",
+        );
         let of = json!([{"name": "of", "type": {"kind": "NON_NULL", "ofType": {"name": "int"}}}]);
-        let types =
-            json!([["OBJECT", "Query"], ["OBJECT", "T"], ["OBJECT", "W"], ["SCALAR", "int"]]
-                .map(|[kind, name]| json!({"kind": kind, "name": name})));
+        let types = json!(
+            [["OBJECT", "Query"], ["OBJECT", "T"], ["OBJECT", "W"], ["SCALAR", "int"]]
+                .map(|[kind, name]| json!({"kind": kind, "name": name}))
+        );
         let query = json!({"name": "Query", "fields": [{"name": "t", "args": of}]});
         assert_eq!(schema, Ok(json!({"queryType": query, "mutationType": null, "types": types})));
-        let of_type = asked("{__type(name:\"T\"){__typename fields(includeDeprecated:true){type{name ofType{name fields{name}}}}}}");
+        let of_type = asked(
+            "{__type(name:\"T\"){__typename fields(includeDeprecated:true){type{name ofType{name fields{name}}}}}}",
+        );
         let fields = json!([{"type": {"name": null, "ofType": {"name": "int", "fields": []}}}, {"type": {"name": "T", "ofType": null}}]);
         assert_eq!(of_type, Ok(json!({"__typename": "__Type", "fields": fields})));
         assert_eq!(asked("{__type(name:\"U\"){name}}"), Ok(Value::Null));

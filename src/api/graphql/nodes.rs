@@ -6,7 +6,7 @@ use crate::go::GoTime;
 use crate::plan::cluster::Cluster;
 use crate::view::node::{DataNodeInfo, MetaNodeInfo};
 use serde::Serialize;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// The type `DataNode`; `None` for an unknown address. `selected`: how often placement chose it.
 pub fn data_node(cluster: &Cluster<'_>, addr: &str, selected: u64) -> Option<Value> {

@@ -1,6 +1,6 @@
 //! The fields that a GraphQL request asks for, with fragments, directives and variables resolved.
 
-use super::document::{self, Directive, Document, Kind, Literal, Selection, DEPTH_MAX};
+use super::document::{self, DEPTH_MAX, Directive, Document, Kind, Literal, Selection};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 

@@ -3,7 +3,7 @@
 use super::schema::{Caller, Schema};
 use super::{clusters, request, users};
 use crate::api::reply::Reply;
-use crate::api::request::{Ctx, ASKED_CHARS_MAX};
+use crate::api::request::{ASKED_CHARS_MAX, Ctx};
 use crate::api::route::*;
 use crate::go;
 use crate::go::json::Object;

@@ -1,12 +1,12 @@
 //! The schema of an endpoint: its types, the resolvers of its top-level fields, and the answer to a
 //! request. Error texts are those of the library that v3.5.3 uses.
 
-use super::document::definitions::{definitions, Definition, FieldDefinition, TypeRef, Types};
+use super::document::definitions::{Definition, FieldDefinition, TypeRef, Types, definitions};
 use super::introspection;
 use super::request::{Asked, Request};
 use crate::api::request::Ctx;
 use crate::env::BoxFuture;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::future::Future;
 
 /// One endpoint.

@@ -5,13 +5,13 @@ use crate::api::graphql::schema::{Call, Root, Schema};
 use crate::api::handlers::{look, user::check_subdir};
 use crate::api::request::Ctx;
 use crate::master;
-use crate::master::users::{is_user_id, why_no_user_id, NewUser, Transfer, UserChange};
+use crate::master::users::{NewUser, Transfer, UserChange, is_user_id, why_no_user_id};
 use crate::model::{User, UserType, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::reports::sum;
 use crate::plan::volume::used_bytes;
 use crate::wire::reply::errors;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::sync::{Arc, LazyLock};
 
 pub static SCHEMA: LazyLock<Schema> =

@@ -5,7 +5,7 @@ use crate::api::handlers::look;
 use crate::api::request::Ctx;
 use crate::model::Volume;
 use crate::view::volume::VolStatInfo;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// The type `Vol`.
 ///

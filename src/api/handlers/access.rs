@@ -2,7 +2,7 @@
 
 use super::look;
 use super::volume::named;
-use crate::api::params::{parse, Params};
+use crate::api::params::{Params, parse};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;

@@ -1,17 +1,13 @@
 //! Addresses of nodes as v3.5.3 checks them.
 
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 
 /// Least port of a node.
 const PORT_MIN: u16 = 1024;
 
 /// `checkIp`: begins with four decimal octets, the first not 0; what follows does not matter.
 pub fn check_ip(text: &str) -> Result<(), ApiError> {
-    if begins_with_ip(text.trim()) {
-        Ok(())
-    } else {
-        Err(not_legal(text, "an IPv4 address"))
-    }
+    if begins_with_ip(text.trim()) { Ok(()) } else { Err(not_legal(text, "an IPv4 address")) }
 }
 
 /// `checkIpPort`: an ip, `:` and a port from 1024.

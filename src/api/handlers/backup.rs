@@ -13,7 +13,7 @@ use crate::plan::adoption::{Decision, Orders};
 use crate::plan::capability;
 use crate::plan::unrecorded::was_restored;
 use crate::view::adoption::{AdmissionView, AdoptionView};
-use crate::wire::reply::{errors, quoted, ApiError};
+use crate::wire::reply::{ApiError, errors, quoted};
 use std::collections::BTreeSet;
 
 pub const ROUTES: &[Route] = &[
@@ -65,7 +65,7 @@ pub async fn backup(ctx: Ctx) -> Result<Reply, ApiError> {
 }
 
 /// The items of a parameter, separated by commas.
-fn items<'a>(p: &'a Params, key: &str) -> impl Iterator<Item = &'a str> {
+fn items<'a>(p: &'a Params, key: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     p.get(key).split(',').map(str::trim).filter(|item| !item.is_empty())
 }
 

@@ -3,16 +3,16 @@
 use super::{look, volume};
 use crate::api::auth;
 use crate::api::cache::cached;
-use crate::api::follower_views::{self, with_age, CHANGED};
+use crate::api::follower_views::{self, CHANGED, with_age};
 use crate::api::forwarding::deltas::Deltas;
-use crate::api::params::{parse, Params};
-use crate::api::reply::{Reply, ACCEPT_ENCODING};
+use crate::api::params::{Params, parse};
+use crate::api::reply::{ACCEPT_ENCODING, Reply};
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::model::VolumeType;
 use crate::plan::local_clients::{self, LastSeen};
 use crate::view::volume::VolStatInfo;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 
 pub const ROUTES: &[Route] = &[
     open("/client/vol", GET_POST, Leader, Read, Reader, "client view of a volume")

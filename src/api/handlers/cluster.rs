@@ -15,7 +15,7 @@ use crate::view::cluster::{
 };
 use crate::view::node::{InvalidNodeView, NodeView};
 use crate::view::op_log::{self, Question};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[

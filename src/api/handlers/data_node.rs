@@ -3,7 +3,7 @@
 use super::addr::check_ip_port;
 use super::look;
 use crate::api::cache::cached;
-use crate::api::params::{parse, Params};
+use crate::api::params::{Params, parse};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -22,7 +22,7 @@ use crate::state::{State, Txn};
 use crate::view::disk::{DataDecommissionProgress, DecommissionedDisks, FirstHostRepairInfo};
 use crate::view::node::DataNodeInfo;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{code, errors, no_node, quoted, ApiError};
+use crate::wire::reply::{ApiError, code, errors, no_node, quoted};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -640,8 +640,10 @@ mod tests {
         let peer = |id, addr: &str| Peer { id: NodeId(id), addr: addr.into(), ..Peer::default() };
         let peers = [peer(5, "a"), peer(6, "b"), peer(5, "a")];
         assert_eq!(id_known_to_partitions(peers.iter(), "a", NodeId(5)), Ok(()));
-        assert!(id_known_to_partitions(peers.iter(), "a", NodeId(9))
-            .is_err_and(|why| why.msg.contains("list it with ID 5")));
+        assert!(
+            id_known_to_partitions(peers.iter(), "a", NodeId(9))
+                .is_err_and(|why| why.msg.contains("list it with ID 5"))
+        );
         assert!(id_known_to_partitions(peers.iter(), "c", NodeId(9)).is_err());
     }
 }

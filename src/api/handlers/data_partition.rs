@@ -22,11 +22,11 @@ use crate::plan::moves::mark::DecommissionRequest;
 use crate::plan::partition::Partition;
 use crate::plan::volume::{used_bytes, writable_by_media};
 use crate::view::data_partition::{
-    assessment, BadReplicaMetaResponse, DataPartitionDiagnosis, DataPartitionInfo,
-    DecommissionDataPartitionInfo, DiscardDataPartitionInfos, DiskDataPartitionsView,
+    BadReplicaMetaResponse, DataPartitionDiagnosis, DataPartitionInfo,
+    DecommissionDataPartitionInfo, DiscardDataPartitionInfos, DiskDataPartitionsView, assessment,
 };
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::wire::request::RecoverDataReplicaMetaRequest;
 use crate::wire::task::Subject;
 use cfs_master_base::quorum::Quorum;
@@ -271,7 +271,9 @@ pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
         });
         if now as u64 >= most {
             let media = media.0;
-            let text = format!("CheckReadWritableCntUnderLimit: mediatype({media}) RWDpCnt({now}) reach limit({most})");
+            let text = format!(
+                "CheckReadWritableCntUnderLimit: mediatype({media}) RWDpCnt({now}) reach limit({most})"
+            );
             return Err(ApiError::internal(text).more("force=true creates partitions anyway"));
         }
     }
@@ -532,11 +534,7 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
         ctx.master.live().reports.offer_partition_again(id, ctx.master.env.now().0);
     }
     change(&ctx, id, |dp| dp.rd_only = on).await.map_err(|why| {
-        if why.code == errors::DATA_PARTITION_NOT_EXISTS.code {
-            unknown()
-        } else {
-            why
-        }
+        if why.code == errors::DATA_PARTITION_NOT_EXISTS.code { unknown() } else { why }
     })?;
     Ok(Reply::text(format!("[setNodeRdOnlyHandler] set dpid {id} to rdOnly({on}) success")))
 }

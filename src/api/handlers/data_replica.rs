@@ -9,7 +9,7 @@ use crate::master;
 use crate::master::moves::Deletion;
 use crate::plan::placement::refuse_same_machine;
 use crate::view::decommission_text::decommission_text;
-use crate::wire::reply::{no_node, ApiError};
+use crate::wire::reply::{ApiError, no_node};
 
 pub const ROUTES: &[Route] = &[
     open(

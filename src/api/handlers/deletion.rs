@@ -9,8 +9,8 @@ use crate::model::User;
 use crate::plan::moves::drain::meta::COUNT_DEFAULT;
 use crate::plan::volume::{inode_count, used_bytes};
 use crate::state::State;
-use crate::view::deletion::{encoded, size, DeletionView};
-use crate::wire::reply::{errors, quoted, ApiError};
+use crate::view::deletion::{DeletionView, encoded, size};
+use crate::wire::reply::{ApiError, errors, quoted};
 
 pub const ROUTES: &[Route] = &[open(
     "/deletion",

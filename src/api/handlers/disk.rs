@@ -1,9 +1,9 @@
 //! Routes of the disks of data nodes: views, decommission, and recovery of bad ones.
 
 use super::addr::check_ip;
-use super::data_node::{known, DRAIN};
+use super::data_node::{DRAIN, known};
 use super::look;
-use crate::api::params::{parse, Params};
+use crate::api::params::{Params, parse};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -20,7 +20,7 @@ use crate::view::disk::{
     DecommissionInfoStat, DecommissionProgress, DecommissionTokenStatus, DiskInfo, DiskInfos,
 };
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::wire::report::BadDiskRecoverProgress;
 use crate::wire::request::DiskRequest;
 use crate::wire::task::Subject;
@@ -383,7 +383,9 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
 
 fn no_task(action: &str, blank: &str, place: &Place) -> ApiError {
     let Place { addr, disk } = place;
-    ApiError::param(format!("action[{action}]cannot found decommission task for {blank}node[{addr}] disk[{disk}], may be already offline"))
+    ApiError::param(format!(
+        "action[{action}]cannot found decommission task for {blank}node[{addr}] disk[{disk}], may be already offline"
+    ))
 }
 
 /// `/disk/queryDecommissionProgress`.

@@ -92,7 +92,9 @@ pub async fn freeze(ctx: Ctx) -> Result<Reply, ApiError> {
         usize::try_from(keep).unwrap_or(usize::MAX),
     )
     .await?;
-    Ok(Reply::text(format!("Master will freeze empty meta partition of volume ({name}) after 10 minutes. Task id: {name}")))
+    Ok(Reply::text(format!(
+        "Master will freeze empty meta partition of volume ({name}) after 10 minutes. Task id: {name}"
+    )))
 }
 
 /// `/metaPartition/cleanEmpty`.

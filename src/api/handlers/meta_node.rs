@@ -1,8 +1,8 @@
 //! Routes of meta nodes: registration, views, limits, decommission and migration.
 
 use super::data_node::{
-    id_known_to_partitions, keep_counter_above, migration, other_node_set, registration,
-    unregistered, unusable_target, MIGRATION, REGISTRATION,
+    MIGRATION, REGISTRATION, id_known_to_partitions, keep_counter_above, migration, other_node_set,
+    registration, unregistered, unusable_target,
 };
 use super::look;
 use super::meta_replica::allowed;
@@ -13,12 +13,12 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::ids::{NodeId, PartitionId};
 use crate::master;
-use crate::master::moves::{meta_nodes, MetaMove, MetaNodeDecommission};
+use crate::master::moves::{MetaMove, MetaNodeDecommission, meta_nodes};
 use crate::model::{MetaNode, PartitionKind};
 use crate::plan::usable::meta_node_can_allocate;
 use crate::state::State;
 use crate::view::node::MetaNodeInfo;
-use crate::wire::reply::{errors, no_node, ApiError};
+use crate::wire::reply::{ApiError, errors, no_node};
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
@@ -227,5 +227,7 @@ pub async fn migrate_partition(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     master::moves::meta::migrate_meta_replica(&ctx.master, ctx.route.path, &request).await?;
     let MetaMove { from, to, .. } = request;
-    Ok(Reply::text(format!("migrateMetaPartitionHandler id({id}) from src [{from}] to target[{to}] has migrate successfully")))
+    Ok(Reply::text(format!(
+        "migrateMetaPartitionHandler id({id}) from src [{from}] to target[{to}] has migrate successfully"
+    )))
 }

@@ -3,7 +3,7 @@
 use super::addr::check_ip;
 use super::{look, volume};
 use crate::api::cache::cached;
-use crate::api::params::{parse, Params};
+use crate::api::params::{Params, parse};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -14,7 +14,7 @@ use crate::view::meta_partition::{
     MetaPartitionDiagnosis, MetaPartitionDiagnosisV1, MetaPartitionInfo,
 };
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::wire::task::Subject;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -8,7 +8,7 @@ use crate::go::number::parse_bool;
 use crate::master;
 use crate::master::moves::MetaMove;
 use crate::plan::placement::refuse_same_machine;
-use crate::wire::reply::{code, ApiError};
+use crate::wire::reply::{ApiError, code};
 
 pub const ROUTES: &[Route] = &[
     route(

@@ -1,6 +1,6 @@
 //! `/metrics`. The numbers are computed for each request.
 
-use crate::api::reply::{accepts_gzip, Reply};
+use crate::api::reply::{Reply, accepts_gzip};
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::features::hooks;
@@ -9,7 +9,7 @@ use crate::model::{PartitionKind, Volume};
 use crate::observe::alarms;
 use crate::view::metrics;
 use crate::wire::gzip::gzip;
-use crate::wire::prometheus::{Page, CONTENT_TYPE};
+use crate::wire::prometheus::{CONTENT_TYPE, Page};
 use crate::wire::reply::ApiError;
 use http::header::CONTENT_ENCODING;
 use http::{HeaderValue, StatusCode};

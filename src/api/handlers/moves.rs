@@ -8,8 +8,8 @@ use crate::master;
 use crate::master::moves::abandon::abandon;
 use crate::master::moves::displace;
 use crate::model::Move;
-use crate::plan::moves::precedence::{waits_behind, Displaced};
 use crate::plan::moves::Wait;
+use crate::plan::moves::precedence::{Displaced, waits_behind};
 use crate::state::{State, Txn};
 use crate::view::moves::MoveView;
 use crate::wire::reply::ApiError;
@@ -98,7 +98,9 @@ pub async fn cancel(ctx: Ctx) -> Result<Reply, ApiError> {
         false => master::moves::decommission::cancel_moves_of(master, actor, &[key]).await?,
     }
     let rest = match master.state().moves.get(&key).is_some_and(|now| now.number == number) {
-        true => ", but has not finished yet: it is being rolled back, or completed if its old replica is gone. If it is stuck, abort it: cfs-master ctl move cancel NUMBER --force",
+        true => {
+            ", but has not finished yet: it is being rolled back, or completed if its old replica is gone. If it is stuck, abort it: cfs-master ctl move cancel NUMBER --force"
+        }
         false => "",
     };
     let kind = mv.kind.word();

@@ -2,11 +2,11 @@
 //! or `zone=NAME`. A host is an IP address or a name.
 
 use super::{look, racks};
-use crate::api::request::{Ctx, ADDRS_MAX};
+use crate::api::request::{ADDRS_MAX, Ctx};
 pub(crate) use crate::api::typed::Pattern;
-use crate::api::typed::{self, host_of, Selector};
+use crate::api::typed::{self, Selector, host_of};
 use crate::master::rehearsal::Voter;
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 use std::collections::BTreeSet;
 
 /// What may be meant.

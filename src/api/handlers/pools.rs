@@ -3,7 +3,7 @@
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::model::{pools, StorageClass};
+use crate::model::{StorageClass, pools};
 use crate::view::pools::{Pool, PoolInfo};
 use crate::wire::reply::ApiError;
 

@@ -11,7 +11,7 @@ use crate::state::{State, Txn};
 use crate::view::protection::{
     AskerView, AuditView, LackingView, ProtectionView, RightView, UnentitledView,
 };
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 use serde::Serialize;
 
 pub const ROUTES: &[Route] = &[

@@ -9,10 +9,10 @@ use crate::model::nodes::DEFAULT_RACK;
 use crate::model::{DataNode, MetaNode, PartitionKind};
 use crate::plan::names::compare;
 use crate::plan::placement::machine;
-use crate::plan::racks::{guard, Rack, RACKS_NEEDED};
+use crate::plan::racks::{RACKS_NEEDED, Rack, guard};
 use crate::state::Txn;
 use crate::view::units::count;
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 use std::collections::BTreeSet;
 
 pub const ROUTES: &[Route] = &[route(

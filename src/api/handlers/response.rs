@@ -4,7 +4,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::go;
-use crate::go::json::{parse_start, Object};
+use crate::go::json::{Object, parse_start};
 use crate::master::heartbeat;
 use crate::wire::release::Release;
 use crate::wire::reply::ApiError;
@@ -120,9 +120,18 @@ mod tests {
             (r#"{"ID":"#, "unexpected EOF"),
             ("{ID:1}", "invalid character 'I' looking for beginning of object key string"),
             ("[]", "json: cannot unmarshal array into Go value of type proto.AdminTask"),
-            (r#"{"id":5}"#, "json: cannot unmarshal number into Go struct field AdminTask.ID of type string"),
-            (r#"{"OpCode":256}"#, "json: cannot unmarshal number 256 into Go struct field AdminTask.OpCode of type uint8"),
-            (r#"{"CreateTime":true}"#, "json: cannot unmarshal bool into Go struct field AdminTask.CreateTime of type int64"),
+            (
+                r#"{"id":5}"#,
+                "json: cannot unmarshal number into Go struct field AdminTask.ID of type string",
+            ),
+            (
+                r#"{"OpCode":256}"#,
+                "json: cannot unmarshal number 256 into Go struct field AdminTask.OpCode of type uint8",
+            ),
+            (
+                r#"{"CreateTime":true}"#,
+                "json: cannot unmarshal bool into Go struct field AdminTask.CreateTime of type int64",
+            ),
         ] {
             let error = Incoming::decode(body.as_bytes()).unwrap_err();
             assert_eq!(refusal(body.as_bytes(), &error).msg, want, "{body}");

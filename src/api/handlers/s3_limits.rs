@@ -44,15 +44,16 @@ fn request(body: &[u8]) -> Result<Request, ApiError> {
     let (quota, nodes) = (object.number("quota", "uint64"), object.number("nodes", "uint64"));
     object.finish(())?;
     let wrong = |why: &'static str| ApiError::param("s3 qos param err").more(why);
-    let kind =
-        match kind.as_str() {
-            "f" => 'f',
-            "q" => 'q',
-            "c" => 'c',
-            _ => return Err(wrong(
+    let kind = match kind.as_str() {
+        "f" => 'f',
+        "q" => 'q',
+        "c" => 'c',
+        _ => {
+            return Err(wrong(
                 "type must be f (bandwidth), q (requests per second) or c (concurrent requests)",
-            )),
-        };
+            ));
+        }
+    };
     // `#` separates the parts of the record's key.
     if UNLIMITED.contains(&api.as_str()) || api.contains('#') {
         return Err(wrong("this API cannot be limited"));

@@ -9,8 +9,8 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::go;
-use crate::go::number::{parse_bool, parse_uint};
 use crate::go::GoTime;
+use crate::go::number::{parse_bool, parse_uint};
 use crate::master;
 use crate::master::setting_history;
 use crate::model::ClusterValue;
@@ -451,7 +451,9 @@ async fn set_gogc(
 ) -> Result<Reply, ApiError> {
     let value = ctx.form()?.value::<isize>(key)? as i64;
     if !(GOGC_MIN..=GOGC_MAX).contains(&value) {
-        return Err(ApiError::param(format!("{key} must be greater than or equal to {GOGC_MIN} and less than or equal to {GOGC_MAX}")));
+        return Err(ApiError::param(format!(
+            "{key} must be greater than or equal to {GOGC_MIN} and less than or equal to {GOGC_MAX}"
+        )));
     }
     set(&ctx, |c| change(c, value)).await?;
     Ok(Reply::text(format!("set {key} to {value} successfully")))

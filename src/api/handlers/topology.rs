@@ -8,7 +8,7 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::go::number::parse_uint;
 use crate::ids::NodeSetId;
-use crate::master::settings::{zone_or_new, Selectors};
+use crate::master::settings::{Selectors, zone_or_new};
 use crate::model::topology::DEFAULT_ZONE;
 use crate::model::{DataNode, Key, MetaNode, NodeSet, Zone, ZoneDomain};
 use crate::plan::cluster::Cluster;
@@ -16,7 +16,7 @@ use crate::plan::placement::Selectors as Chosen;
 use crate::state::State;
 use crate::view::domain::{DomainNodeSetGrpInfoList, SimpleNodeSetGrpInfo};
 use crate::view::topology::{IsDomainOn, NodeSetStat, NodeSetStatInfo, TopologyView, ZoneView};
-use crate::wire::reply::{code, quoted, ApiError};
+use crate::wire::reply::{ApiError, code, quoted};
 use std::sync::Arc;
 
 /// How nodes and node sets are chosen.
@@ -365,7 +365,7 @@ pub async fn move_node(ctx: Ctx) -> Result<Reply, ApiError> {
                     txn.put(MetaNode { node_set_id: set.id, ..(*node).clone() });
                 }
                 other => {
-                    return Err(ApiError::param(format!("{other} wrong type")).more(NODE_TYPES))
+                    return Err(ApiError::param(format!("{other} wrong type")).more(NODE_TYPES));
                 }
             }
             Ok(())

@@ -6,9 +6,9 @@ use crate::api::route::*;
 use crate::go;
 use crate::go::json::Object;
 use crate::master;
-use crate::master::users::{is_access_key, no_policy, NewUser, Transfer, UserChange};
+use crate::master::users::{NewUser, Transfer, UserChange, is_access_key, no_policy};
 use crate::model::{User, UserType};
-use crate::wire::reply::{errors, quoted, ApiError};
+use crate::wire::reply::{ApiError, errors, quoted};
 
 pub const ROUTES: &[Route] = &[
     route("/user/create", POST, Leader, Change, Admin, "create a user")

@@ -23,7 +23,7 @@ use crate::plan::storage_class::{available, class_name, class_names, scope};
 use crate::plan::{data_partition, meta_partition, volume, zone_check};
 use crate::view::tx_mask;
 use crate::view::volume::{SimpleVolView, VolInfo};
-use crate::wire::reply::{code, errors, quoted, ApiError};
+use crate::wire::reply::{ApiError, code, errors, quoted};
 use std::sync::Arc;
 
 /// Transactions of a volume.
@@ -536,11 +536,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let volume = named(&ctx, name)?;
     let is_key = |owner: &str| update::is_auth_key(auth_key, owner);
     let explained = |why: ApiError| {
-        if why == errors::VOL_AUTH_KEY_NOT_MATCH {
-            wrong_key(name, auth_key)
-        } else {
-            why
-        }
+        if why == errors::VOL_AUTH_KEY_NOT_MATCH { wrong_key(name, auth_key) } else { why }
     };
     if !delete && !mutant!("taking a deletion back deletes") {
         master::marking::undelete_volume(&ctx.master, ctx.route.path, name, is_key)

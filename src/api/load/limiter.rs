@@ -93,11 +93,7 @@ impl Bucket {
             return Verdict::Refuse;
         }
         (self.tokens, self.counted) = (tokens, now.max(self.counted));
-        if wait == 0.0 {
-            Verdict::Pass
-        } else {
-            Verdict::Wait(Duration::from_secs_f64(wait))
-        }
+        if wait == 0.0 { Verdict::Pass } else { Verdict::Wait(Duration::from_secs_f64(wait)) }
     }
 }
 

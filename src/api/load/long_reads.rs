@@ -120,10 +120,10 @@ impl LongReads {
             false => self.diagnostics.get_or_init(|| Workers::start(&self.env, "diagnostics")),
         };
         workers.run(Box::pin(async move {
-            if let Some(caller) = caller {
-                if caller.has_left(&env).await {
-                    return;
-                }
+            if let Some(caller) = caller
+                && caller.has_left(&env).await
+            {
+                return;
             }
             let began = env.now();
             let output = tokio::select! {

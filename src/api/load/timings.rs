@@ -8,8 +8,8 @@ use crate::wire::prometheus::{Labels, Page};
 use parking_lot::RwLock;
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// Upper bound of the histogram's one bucket, microseconds.

@@ -5,7 +5,7 @@ use crate::api::table::routes;
 use crate::wire::reply::{code, errors};
 use bytes::Bytes;
 use http::Method;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::sync::LazyLock;
 
 const JSON: &str = "application/json";
@@ -90,12 +90,14 @@ fn titled(mut schema: Value, title: &str) -> Value {
 }
 
 fn description(route: &Route, method: &Method) -> String {
-    let mut parts = vec![match route.effect {
-        Effect::Read => "Reads.",
-        Effect::Change => "Modifies the cluster.",
-        Effect::Report => "Gives this master information that does not need raft consensus.",
-    }
-    .to_owned()];
+    let mut parts = vec![
+        match route.effect {
+            Effect::Read => "Reads.",
+            Effect::Change => "Modifies the cluster.",
+            Effect::Report => "Gives this master information that does not need raft consensus.",
+        }
+        .to_owned(),
+    ];
     parts.push(
         match route.served {
             Served::Leader => "Served by the leader.",

@@ -12,12 +12,12 @@
 //! Errors have code 2; for code 1 there is [`ApiError::into_internal`]. A parameter that is present but
 //! empty counts as missing.
 
-use crate::api::route::{must_be, Route, Type};
+use crate::api::route::{Route, Type, must_be};
 use crate::go::form::Form;
-use crate::go::number::{atoi, parse_bool, parse_float, parse_int, parse_uint, NumError};
+use crate::go::number::{NumError, atoi, parse_bool, parse_float, parse_int, parse_uint};
 use crate::ids::PartitionId;
 use crate::model::DecommissionType;
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 use std::fmt::Display;
 use std::sync::Arc;
 
@@ -482,7 +482,10 @@ mod tests {
     #[test]
     fn a_refused_name_says_what_is_wrong_with_it() {
         let why = |name: &str| named("name", name).name().unwrap_err().text().into_owned();
-        assert_eq!(why("ab"), "name can only be number and letters; \"ab\" is too short: a name must have 3 to 63 characters");
+        assert_eq!(
+            why("ab"),
+            "name can only be number and letters; \"ab\" is too short: a name must have 3 to 63 characters"
+        );
         assert!(why(&"a".repeat(64)).ends_with("is too long: a name must have 3 to 63 characters"));
         assert!(why("_ab").ends_with("\"_ab\" must begin and end with a letter or a digit"));
         assert!(why("a b").ends_with("\"a b\" may contain only letters, digits, '_', '.' and '-'"));

@@ -4,7 +4,7 @@ use crate::api::connection::browser::is_browser;
 use crate::go;
 use crate::mutants::mutant;
 use crate::wire::gzip::Ready;
-use crate::wire::reply::{code, ApiError};
+use crate::wire::reply::{ApiError, code};
 use crate::wire::spliced::{Piece, Prepared};
 use crate::wire::verdict::{self, Verdict};
 use axum::body::Body;

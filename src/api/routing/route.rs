@@ -17,7 +17,7 @@ pub use crate::model::Role;
 pub use Effect::{Change, Read, Report};
 pub use Role::{Admin, Anyone, Node, Operator, Owner, Reader};
 pub use Served::{Any, AnyWithCache, Leader, LeaderOrView};
-pub use Type::{Bool, Text, F64, I32, I64, U32, U64};
+pub use Type::{Bool, F64, I32, I64, Text, U32, U64};
 
 pub const GET: &[Method] = &[Method::GET];
 pub const POST: &[Method] = &[Method::POST];
@@ -344,7 +344,7 @@ impl Route {
         Self { handler: Some(handler), ..self }
     }
 
-    pub fn params(&self) -> impl Iterator<Item = &'static Input> {
+    pub fn params(&self) -> impl Iterator<Item = &'static Input> + use<> {
         self.reads.into_iter().flatten().chain(self.has_dry_run.then_some(DRY_RUN))
     }
 

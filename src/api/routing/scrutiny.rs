@@ -4,10 +4,10 @@
 mod said;
 
 use crate::api::request::Ctx;
-use crate::api::route::{Effect, Role, Route, DRY_RUN, TICKET};
+use crate::api::route::{DRY_RUN, Effect, Role, Route, TICKET};
 use crate::go::number::parse_bool;
 use crate::limits;
-use crate::wire::reply::{abridged, quoted, ApiError};
+use crate::wire::reply::{ApiError, abridged, quoted};
 use said::{Item, Place};
 
 /// The parameter by which some routes show what they would do.

@@ -6,7 +6,7 @@ use crate::api::route::Effect;
 use crate::go::form::Form;
 use crate::master::probe;
 use crate::model::pools;
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 use std::sync::Arc;
 
 /// Lists are separated by white space.

@@ -8,7 +8,7 @@ use crate::api::route::{Route, TICKET};
 use crate::model::{Mode, Role};
 use crate::mutants::mutant;
 use crate::state::State;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use http::request::Parts;
 use std::net::SocketAddr;
 

@@ -30,11 +30,25 @@ impl Service {
         }
         proxy::say_waited(request.headers_mut(), self.master.env.now().since(pending.since));
         let given_up = self.has_a_successor(leader);
-        match proxy::pass_on(&self.master.env, &self.client, &self.master.own_addr(), leader, peer.ip(), request, given_up).await {
+        match proxy::pass_on(
+            &self.master.env,
+            &self.client,
+            &self.master.own_addr(),
+            leader,
+            peer.ip(),
+            request,
+            given_up,
+        )
+        .await
+        {
             Ok(response) => Ok(response),
             Err(Unanswered::NothingDone) => Err(NotServed::no_leader()),
             // Reads, reports and registrations can be repeated without harm.
-            Err(Unanswered::InDoubt(_)) if route.effect != Effect::Change || route.asked_at_start => Err(NotServed::no_leader()),
+            Err(Unanswered::InDoubt(_))
+                if route.effect != Effect::Change || route.asked_at_start =>
+            {
+                Err(NotServed::no_leader())
+            }
             // With any other status a client would repeat the change at the next master.
             Err(Unanswered::InDoubt(why)) => Ok(refusal(&ApiError::internal(format!(
                 "the leader {leader} did not respond ({why}): the change may have been applied; check the outcome before retrying"

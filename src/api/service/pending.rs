@@ -1,6 +1,6 @@
 //! A request and its body, kept for a retry.
 
-use super::{dropped_report, status_only, Service};
+use super::{Service, dropped_report, status_only};
 use crate::api::bodies::Missing;
 use crate::api::body::BodyError;
 use crate::api::route::{Effect, Route};

@@ -1,6 +1,6 @@
 //! Runs a handler, and responds before the client times out.
 
-use super::{dropped_report, Service};
+use super::{Service, dropped_report};
 use crate::api::joined::{self, Outcome};
 use crate::api::long_reads::Read;
 use crate::api::proxy;
@@ -15,7 +15,7 @@ use crate::master::cleanup::still_leads;
 use crate::master::heartbeat::waiting::Waiting;
 use crate::master::{self, Master};
 use crate::mutants::mutant;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
 use std::any::Any;

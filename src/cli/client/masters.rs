@@ -109,7 +109,7 @@ pub fn master(typed: &str, has_ca: bool) -> Result<String, String> {
             None => typed,
             Some((scheme, rest)) if scheme == if has_ca { "https" } else { "http" } => rest,
             Some((scheme, _)) if scheme == "https" => {
-                return wrong("https requires a CA certificate: specify --ca")
+                return wrong("https requires a CA certificate: specify --ca");
             }
             Some(_) => return wrong("the scheme must be http, or https with --ca"),
         };

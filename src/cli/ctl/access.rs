@@ -1,13 +1,13 @@
 //! Access control: `whoami`, `protect`, `token`, `grant`, `revoke` and `audit`.
 
 use super::output::{table, text};
-use super::request::{to, Request};
+use super::request::{Request, to};
 use super::{Ctl, Outcome};
 use crate::cli::arguments;
 use cfs_master::go::GoTime;
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Deserialize;
-use std::io::{stderr, IsTerminal};
+use std::io::{IsTerminal, stderr};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -153,7 +153,7 @@ impl Command {
             Self::Whoami => return ctl.show(to("/whoami")).await,
             Self::Protect { mode: None, .. } => return ctl.show(to("/protection")).await,
             Self::Token { what: Token::List } => {
-                return ctl.render(to("/right/list?format=json"), list).await
+                return ctl.render(to("/right/list?format=json"), list).await;
             }
             Self::Audit { since, who, volume } => {
                 return ctl
@@ -163,7 +163,7 @@ impl Command {
                             .given("who", who)
                             .given("volume", volume),
                     )
-                    .await
+                    .await;
             }
             Self::Protect { mode: Some(mode), force } => {
                 let mode = mode.to_possible_value().expect("none is hidden");
@@ -178,7 +178,7 @@ impl Command {
             Self::Token { what: Token::Create { name, role } }
                 if !ctl.dry_run && !stderr().is_terminal() =>
             {
-                return ctl.show(role.grant(("token", name)).1).await
+                return ctl.show(role.grant(("token", name)).1).await;
             }
             Self::Token { what: Token::Create { name, role } } => role.grant(("token", name)),
             Self::Token { what: Token::Withdraw { name } } => revoke(("token", name), false),

@@ -1,7 +1,7 @@
 //! Recovery from disasters: `adopt`, `admit` and `recover`.
 
 use super::answer::{ask, show_verdict};
-use super::request::{listed, to, Request};
+use super::request::{Request, listed, to};
 use super::waiting::Patience;
 use super::{Ctl, Outcome};
 use cfs_master::api::typed;

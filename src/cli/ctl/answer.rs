@@ -2,7 +2,7 @@
 
 use super::output::print;
 use super::request::Request;
-use super::{released, Ctl, Outcome};
+use super::{Ctl, Outcome, released};
 use crate::cli::client::ClientOptions;
 use cfs_master::internal::wire::verdict::{self, Verdict};
 use cfs_master::wire::reply::{code, inert};

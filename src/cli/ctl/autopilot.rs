@@ -2,7 +2,7 @@
 
 use super::answer::ask;
 use super::change::assignments;
-use super::progress::{follow, Poll};
+use super::progress::{Poll, follow};
 use super::request::{listed, to};
 use super::restart::Period;
 use super::{Ctl, Outcome};

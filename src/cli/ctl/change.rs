@@ -9,8 +9,8 @@ use cfs_master::api::route::DRY_RUN;
 use cfs_master::api::table;
 use cfs_master::view::moves::PlannedMove;
 use cfs_master::wire::reply::inert;
-use serde_json::{json, Value};
-use std::io::{stdin, IsTerminal};
+use serde_json::{Value, json};
+use std::io::{IsTerminal, stdin};
 use std::process::ExitCode;
 
 /// A change whose preview has been shown.
@@ -87,7 +87,7 @@ impl Change<'_> {
         let (Self { ctl, preview, moves, data }, is_ok) = (self, result.is_ok());
         let (Ok(text) | Err(text)) = &result;
         let text = if ctl.dry_run { "Dry run: nothing was changed." } else { text };
-        print(&match (ctl.json, ctl.dry_run) {
+        _ = print(&match (ctl.json, ctl.dry_run) {
             (true, _) => json!({"Ok": is_ok, "DryRun": ctl.dry_run, "Preview": preview, "Moves": moves, "Result": text, "Data": data}).to_string(),
             (_, true) => format!("{}\n{text}", inert(preview.trim_end())),
             _ => inert(text).into_owned(),

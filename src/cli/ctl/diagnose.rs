@@ -2,7 +2,7 @@
 
 use super::output::{print, print_json, text};
 use super::request::to;
-use super::{node, output, quorum, Ctl, Outcome};
+use super::{Ctl, Outcome, node, output, quorum};
 use clap::{Subcommand, ValueEnum};
 use comfy_table::Cell;
 use serde::{Deserialize, Serialize};

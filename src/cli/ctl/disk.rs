@@ -2,7 +2,7 @@
 
 use super::output::{number, print, print_json, state, table, text, usage};
 use super::request::to;
-use super::{drain, node, Ctl, Outcome};
+use super::{Ctl, Outcome, drain, node};
 use cfs_master::features::status::views::{DiskRow, NodeDetails};
 use clap::{Args, Subcommand};
 
@@ -62,11 +62,7 @@ impl Command {
                     None => ctl.read(to("/status/disks")).await?,
                 };
                 all.sort_by_cached_key(|it| it.node.parse::<std::net::SocketAddr>().ok());
-                if ctl.json {
-                    print_json(&all)
-                } else {
-                    print(&table_of(&all, "No disks."))
-                }
+                if ctl.json { print_json(&all) } else { print(&table_of(&all, "No disks.")) }
             }
             Self::Drain { disk, options } => {
                 drain::disk(ctl, &disk.find(ctl).await?.1, options).await

@@ -6,8 +6,8 @@ pub mod undo;
 use super::answer::Failure;
 use super::change::Change;
 use super::moves;
-use super::progress::{describe, follow, Poll};
-use super::request::{to, Request};
+use super::progress::{Poll, describe, follow};
+use super::request::{Request, to};
 use super::small_disks;
 use super::{Ctl, Outcome};
 use cfs_master::features::status::views::{DiskRow, NodeDetails, Work, WorkState};
@@ -99,12 +99,14 @@ pub async fn node(ctl: &Ctl, details: &NodeDetails, options: &Options) -> Outcom
         "data" if options.pause => return source.pause(ctl, "/dataNode/pauseDecommission").await,
         "data" => vec![options.of_data(request)],
         "meta" if options.pause || options.verify_full || options.force_raft => {
-            return Err("--pause, --verify-full and --force-raft apply to data nodes only".into())
+            return Err("--pause, --verify-full and --force-raft apply to data nodes only".into());
         }
         "meta" if target.is_some() || options.count.is_some() => {
             let number = options.count.map_or(node.partitions, |it| it as usize);
             if target.is_some() && number > META_TO_TARGET_MAX {
-                return Err(format!("--to moves at most {META_TO_TARGET_MAX} meta replicas at a time: add --count, and repeat"));
+                return Err(format!(
+                    "--to moves at most {META_TO_TARGET_MAX} meta replicas at a time: add --count, and repeat"
+                ));
             }
             let request = request.with("count", number);
             return source.move_at_once(ctl, node.partitions, request, options.wait).await;
@@ -185,7 +187,7 @@ impl Source<'_> {
             Some(_) if has_options => {
                 return Err(format!(
                     "{name} has an unfinished drain; to change its options, undrain it first"
-                ))
+                ));
             }
             Some(it) if it.state.is_active() => {
                 let change = ctl.preview(format!(
@@ -280,7 +282,7 @@ impl Source<'_> {
                 return Ok(Poll::Ended(Ok(format!(
                     "Node {} is drained and removed from the cluster. Stop its process.",
                     self.node
-                ))))
+                ))));
             }
             node => node?,
         };
@@ -310,7 +312,7 @@ impl Source<'_> {
             Some(_) if held == 0 && disk.is_some_and(|it| it.disabled) => {
                 return Ok(Poll::Waiting(
                     "the node has not reported the disk of each replica".into(),
-                ))
+                ));
             }
             Some(_) if self.is_whole => Err(format!(
                 "The drain has ended, but {name} is still in use, with {rest}. Repeat the command."

@@ -1,8 +1,8 @@
 //! `cfs-master ctl events`.
 
 use super::output::{note, print, print_json};
-use super::request::{to, Request};
-use super::{quorum, watch, Ctl, Outcome};
+use super::request::{Request, to};
+use super::{Ctl, Outcome, quorum, watch};
 use cfs_master::features::status::views::Event;
 use cfs_master::go::GoTime;
 use cfs_master::wire::reply::printable;
@@ -52,12 +52,10 @@ impl Events {
         let lists = quorum::ask_each::<Vec<Event>>(ctl, &self.request("/status/ownEvents")).await;
         let latest = lists.into_iter().max_by_key(|all| (all.last().map(|it| it.at), all.len()));
         let all = latest.ok_or("the masters have no quorum, and none lists its own events")?;
-        note("the masters have no quorum, so the latest events may be missing: cfs-master ctl status");
-        if ctl.json {
-            print_json(&all)
-        } else {
-            print(&lines(all))
-        }
+        note(
+            "the masters have no quorum, so the latest events may be missing: cfs-master ctl status",
+        );
+        if ctl.json { print_json(&all) } else { print(&lines(all)) }
     }
 
     pub async fn run(&self, ctl: &Ctl) -> Outcome {

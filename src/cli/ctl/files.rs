@@ -7,7 +7,7 @@ mod tests;
 use super::namespace::{Namespace, Pace};
 use super::output::{note, word};
 use super::request::to;
-use super::{node, Ctl, Outcome};
+use super::{Ctl, Outcome, node};
 use cfs_master::features::status::views::{PartitionList, PartitionRow, VolumeRow};
 use cfs_master::internal::Quorum;
 use cfs_master::view::units::count;
@@ -114,7 +114,10 @@ impl Files {
                     .push(it.offset);
             }
             if findings.len() < finding_count {
-                note(&format!("Only {} of {finding_count} findings are searched; for the others, use --partition.", findings.len()));
+                note(&format!(
+                    "Only {} of {finding_count} findings are searched; for the others, use --partition.",
+                    findings.len()
+                ));
             }
             return Ok((all, findings.len() == finding_count));
         }

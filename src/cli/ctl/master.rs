@@ -1,8 +1,8 @@
 //! `cfs-master ctl master`.
 
-use super::answer::{ask, Failure};
+use super::answer::{Failure, ask};
 use super::output::{number, print, print_json, state, table, text};
-use super::progress::{follow, Poll};
+use super::progress::{Poll, follow};
 use super::quorum;
 use super::request::to;
 use super::{Ctl, Outcome};

@@ -1,8 +1,8 @@
 //! `cfs-master ctl move`.
 
 use super::output::{by_volume, fields, sections, state, table, text};
-use super::progress::{follow, Poll};
-use super::request::{to, Request};
+use super::progress::{Poll, follow};
+use super::request::{Request, to};
 use super::{Ctl, Outcome};
 use cfs_master::features::status::views::{PartitionRow, Work};
 use cfs_master::go::GoTime;

@@ -4,21 +4,21 @@ mod walk;
 
 pub use walk::{Entry, Page, Walk};
 
-use super::request::to;
 use super::Ctl;
+use super::request::to;
 use cfs_master::env::tokio::production;
 use cfs_master::ids::PartitionId;
 use cfs_master::nodes::{CallError, NodeClient, Shared};
 use cfs_master::wire::{opcode::Opcode, packet::Packet, result_code::ResultCode};
 use clap::Args;
-use serde::de::DeserializeOwned;
 use serde::Deserialize;
-use serde_json::{json, Value};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{sleep, sleep_until, timeout, Instant};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 /// Rounds over the hosts of a partition. Together they outlast an election.
 const ROUNDS: u32 = 5;
@@ -130,7 +130,7 @@ impl Namespace {
                                 .map_err(|why| format!("unexpected response from {host}: {why}"));
                         }
                         Ok(Err(CallError::Refused { code: ResultCode::NOT_EXIST_ERR, .. })) => {
-                            return Ok(None)
+                            return Ok(None);
                         }
                         // The cause stands behind the text of v3.5.3.
                         Ok(Err(error)) => {

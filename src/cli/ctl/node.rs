@@ -1,11 +1,11 @@
 //! `cfs-master ctl node`.
 
 use super::change::assignments;
-use super::diagnose::{show_explained, What};
+use super::diagnose::{What, show_explained};
 use super::output::{coloured, number, print, print_json, table, text, usage, usage_text};
 use super::progress::describe;
 use super::request::{listed, to};
-use super::{disk, drain, Ctl, Outcome};
+use super::{Ctl, Outcome, disk, drain};
 use crate::cli::arguments;
 use cfs_master::api::typed::{self, Selector};
 use cfs_master::features::status::views::{NodeDetails, NodeRow};

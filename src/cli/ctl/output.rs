@@ -4,13 +4,13 @@ use super::Outcome;
 use cfs_master::view::units::size;
 use cfs_master::wire::reply::printable;
 use comfy_table::{
-    presets, Attribute, Cell, CellAlignment, Color, ColumnConstraint, ContentArrangement, Table,
+    Attribute, Cell, CellAlignment, Color, ColumnConstraint, ContentArrangement, Table, presets,
 };
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::future::Future;
-use std::io::{stderr, stdout, ErrorKind, Write};
+use std::io::{ErrorKind, Write, stderr, stdout};
 use std::process::ExitCode;
 
 const COLUMNS: u16 = 100;
@@ -93,11 +93,7 @@ pub fn table<const N: usize>(
 ) -> String {
     let mut table = Table::new();
     table.set_header(header.map(|it| Cell::new(it).add_attribute(Attribute::Bold))).add_rows(rows);
-    if table.is_empty() {
-        empty.to_owned()
-    } else {
-        laid_out(table)
-    }
+    if table.is_empty() { empty.to_owned() } else { laid_out(table) }
 }
 
 /// Labels with their values.
@@ -129,7 +125,7 @@ fn laid_out(mut table: Table) -> String {
     // A narrow terminal wraps lines itself, which reads better than addresses in pieces.
     let width = table.width().unwrap_or_default().max(COLUMNS);
     table
-        .load_preset(presets::NOTHING)
+        .load_style(presets::NOTHING)
         .set_content_arrangement(ContentArrangement::Dynamic)
         .set_width(width);
     if std::env::var_os("NO_COLOR").is_some_and(|it| !it.is_empty()) {

@@ -1,9 +1,9 @@
 //! `cfs-master ctl partition`.
 
-use super::diagnose::{show_explained, What};
+use super::diagnose::{What, show_explained};
 use super::output::{by_volume, number, sections, state, table, text};
 use super::request::to;
-use super::{moves, node, Ctl, Outcome};
+use super::{Ctl, Outcome, moves, node};
 use cfs_master::features::status::views::{PartitionList, PartitionRow};
 use cfs_master::view::units::{count, size};
 use clap::{Args, Subcommand};
@@ -97,11 +97,7 @@ fn name(it: &PartitionRow) -> String {
 }
 
 fn contents(it: &PartitionRow) -> String {
-    if it.kind == "meta" {
-        count(it.inodes as usize, "inode")
-    } else {
-        size(it.used)
-    }
+    if it.kind == "meta" { count(it.inodes as usize, "inode") } else { size(it.used) }
 }
 
 pub fn table_of(all: &[PartitionRow]) -> String {

@@ -65,7 +65,7 @@ pub async fn follow<T>(
             Ok(Poll::Working(work)) => work,
             Ok(Poll::Waiting(why)) => waiting(why),
             Err(it) if it.is_final() || answered.elapsed() > NO_ANSWER_FOR => {
-                return Err(format!("stopped waiting: {}", it.text))
+                return Err(format!("stopped waiting: {}", it.text));
             }
             Err(it) => waiting(it.text),
         };

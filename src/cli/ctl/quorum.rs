@@ -2,7 +2,7 @@
 
 use super::answer::{ask, parse};
 use super::output::{fields, number, print, sections, state, table, text};
-use super::request::{to, Request};
+use super::request::{Request, to};
 use super::status::{counts, incident};
 use super::{Ctl, Outcome};
 use cfs_master::features::status::views::{GroupStatus, MasterRow, Outlook};

@@ -4,8 +4,8 @@
 use super::answer::parse;
 use super::namespace::{Namespace, Pace, Walk};
 use super::output::{number, state, table, text};
-use super::request::{to, Request};
-use super::{volume, Ctl, Outcome};
+use super::request::{Request, to};
+use super::{Ctl, Outcome, volume};
 use crate::cli::arguments;
 use cfs_master::api::typed;
 use cfs_master::model::{Quota, QuotaPath};
@@ -13,7 +13,7 @@ use cfs_master::view::units::{count, size};
 use cfs_master::wire::{opcode::Opcode, reply::printable, result_code::ResultCode};
 use clap::{Args, Subcommand};
 use serde::Deserialize;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 #[derive(Subcommand)]
@@ -70,19 +70,11 @@ pub struct Limits {
 }
 
 fn unlimited_or<E>(text: &str, read: impl Fn(&str) -> Result<u64, E>) -> Result<u64, E> {
-    if typed::keyword(text) == "unlimited" {
-        Ok(u64::MAX)
-    } else {
-        read(text)
-    }
+    if typed::keyword(text) == "unlimited" { Ok(u64::MAX) } else { read(text) }
 }
 
 fn limit(value: u64, shown: impl Fn(u64) -> String) -> String {
-    if value == u64::MAX {
-        "unlimited".into()
-    } else {
-        shown(value)
-    }
+    if value == u64::MAX { "unlimited".into() } else { shown(value) }
 }
 
 impl Limits {

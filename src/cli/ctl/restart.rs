@@ -1,9 +1,9 @@
 //! Planned restarts and downtime: `ok-to-stop`, `prepare-restart`, `maintenance` and `mute`.
 
-use super::answer::{ask_verdict, show_verdict, Judged};
+use super::answer::{Judged, ask_verdict, show_verdict};
 use super::output::note;
 use super::progress::NO_ANSWER_FOR;
-use super::request::{listed, to, Request};
+use super::request::{Request, listed, to};
 use super::waiting::Patience;
 use super::{Ctl, Outcome};
 use cfs_master::wire::reply::printable;

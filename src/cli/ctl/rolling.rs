@@ -5,13 +5,13 @@ mod journal;
 
 use super::master::{await_caught_up, step_down};
 use super::output::note;
-use super::progress::{follow, Poll};
+use super::progress::{Poll, follow};
 use super::request::{listed, to};
 use super::restart::Terms;
 use super::{Ctl, Outcome};
 use cfs_master::api::typed;
 use cfs_master::internal::wire::reply::{abridged, printable};
-use cfs_master::view::restart::{Process, Step, MASTER};
+use cfs_master::view::restart::{MASTER, Process, Step};
 use cfs_master::view::units::{age, count};
 use clap::{ArgGroup, Args};
 use hook::Hook;

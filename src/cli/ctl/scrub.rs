@@ -1,9 +1,9 @@
 //! `cfs-master ctl scrub`.
 
-use super::answer::{parse, Failure};
+use super::answer::{Failure, parse};
 use super::change::assignments;
-use super::progress::{follow, Poll};
-use super::request::{to, Request};
+use super::progress::{Poll, follow};
+use super::request::{Request, to};
 use super::{Ctl, Outcome};
 use crate::cli::arguments;
 use cfs_master::features::status::views::Work;

@@ -81,7 +81,7 @@ fn stored(typed: &str, setting: &SettingView) -> Result<String, String> {
                 .ok_or_else(|| wrong(&format!("a multiple of 1{unit}")));
         }
         _ if setting.value.parse::<bool>().is_ok() => {
-            return typed::switch(typed).map(|it| it.to_string()).map_err(wrong)
+            return typed::switch(typed).map(|it| it.to_string()).map_err(wrong);
         }
         ("ratio", _) => {
             (typed.parse().is_ok_and(|it| (0.0..=most).contains(&it)), "a ratio, such as 0.75")
@@ -90,7 +90,7 @@ fn stored(typed: &str, setting: &SettingView) -> Result<String, String> {
             return typed::list(typed)
                 .map(bytes)
                 .collect::<Result<Vec<_>, _>>()
-                .map(|it| it.join(","))
+                .map(|it| it.join(","));
         }
         ("bytes/s", _) => return bytes(typed.trim_end_matches("/s")),
         _ => (typed.parse::<u64>().is_ok(), "a non-negative integer"),

@@ -1,7 +1,7 @@
 //! Warns before moves to disks that are too small for priming.
 
-use super::request::to;
 use super::Ctl;
+use super::request::to;
 use cfs_master::view::units::count;
 
 /// A line for a preview, or nothing. `source` takes no replicas. Earlier releases lack the route.

@@ -1,11 +1,11 @@
 //! `cfs-master ctl status`.
 
-use super::answer::{parse, Failure};
+use super::answer::{Failure, parse};
 use super::output::{coloured, fields, print, sections, table, text, usage_text};
 use super::progress::describe;
 use super::request::to;
-use super::{quorum, watch};
 use super::{Ctl, Outcome};
+use super::{quorum, watch};
 use cfs_master::features::status::views::{NodeCount, Outlook, Work};
 use cfs_master::view::incident::Incident;
 use cfs_master::view::units::{count, size};
@@ -13,7 +13,7 @@ use cfs_master::wire::reply::printable;
 use clap::Args;
 use comfy_table::Cell;
 use serde::Deserialize;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// Problems, and pieces of work, that fit on one screen.
 const LISTED_MAX: usize = 6;

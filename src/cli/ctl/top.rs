@@ -1,9 +1,9 @@
 //! `cfs-master ctl top`.
 
-use super::answer::{ask, parse, Failure};
+use super::answer::{Failure, ask, parse};
 use super::output::{number, print, sections, table, text};
 use super::request::to;
-use super::{watch, Ctl, Outcome};
+use super::{Ctl, Outcome, watch};
 use cfs_master::features::status::views::{Busy, Top};
 use clap::Args;
 

@@ -10,7 +10,7 @@ use cfs_master::api::typed;
 use cfs_master::features::status::views::VolumeRow;
 use cfs_master::model::{User, UserType};
 use clap::{ArgGroup, Args, Subcommand};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::path::PathBuf;
 
 #[derive(Subcommand)]
@@ -235,10 +235,10 @@ fn show(ctl: &Ctl, mut it: User, with_secret: bool) -> Outcome {
 async fn create(ctl: &Ctl, values: &Values) -> Outcome {
     let (lines, body) = values.request(["id", "ak", "sk", "pwd"], Some("normal"))?;
     // The route would replace such a key with a random one.
-    if let Some(key) = &values.access_key {
-        if let Ok(User { user_id, .. }) = ctl.read(to("/user/akInfo").with("ak", key)).await {
-            return Err(format!("user {user_id} has this access key"));
-        }
+    if let Some(key) = &values.access_key
+        && let Ok(User { user_id, .. }) = ctl.read(to("/user/akInfo").with("ak", key)).await
+    {
+        return Err(format!("user {user_id} has this access key"));
     }
     let mut change = ctl.preview(format!("Create user {}:{lines}", values.name));
     let Some(answer) = change.send(to("/user/create").posting(body)).await? else {

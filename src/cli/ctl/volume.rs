@@ -5,10 +5,10 @@ mod change;
 pub use change::update;
 
 use super::delete::{Confirmed, Thing};
-use super::diagnose::{show_explained, What};
+use super::diagnose::{What, show_explained};
 use super::output::{number, state, table, text, usage, usage_text};
 use super::request::to;
-use super::{partition, Ctl, Outcome};
+use super::{Ctl, Outcome, partition};
 use cfs_master::features::status::views::{PartitionList, VolumeRow};
 use clap::Subcommand;
 

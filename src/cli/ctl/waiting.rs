@@ -1,6 +1,6 @@
 //! Polls until the response is positive, and shows the progress on standard error.
 
-use super::answer::{ask_verdict, Judged};
+use super::answer::{Judged, ask_verdict};
 use super::progress::NO_ANSWER_FOR;
 use super::request::Request;
 use crate::cli::client::ClientOptions;
@@ -51,7 +51,7 @@ impl Patience {
                     if it.is_final()
                         && (now.since(began) >= self.refusals_pass_within || !it.may_pass) =>
                 {
-                    return Err(it.text.clone())
+                    return Err(it.text.clone());
                 }
                 Err(it) if now.since(answered) > NO_ANSWER_FOR => return Err(it.text.clone()),
                 Err(it) => vec![printable(&it.text)],

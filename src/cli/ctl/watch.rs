@@ -5,7 +5,7 @@ use super::output::{print, while_read};
 use super::{Ctl, Outcome};
 use cfs_master::wire::reply::printable;
 use serde_json::json;
-use std::io::{stdout, IsTerminal};
+use std::io::{IsTerminal, stdout};
 use std::time::{Duration, SystemTime};
 
 pub const INTERVAL: Duration = Duration::from_secs(2);
@@ -21,7 +21,7 @@ pub async fn refresh(ctl: &Ctl, screen: impl AsyncFn() -> Result<String, Failure
                 Err(it) => format!("no status: {}", printable(&it.text)),
             };
             let now = humantime::format_rfc3339_seconds(SystemTime::now());
-            match (ctl.json, stdout().is_terminal()) {
+            _ = match (ctl.json, stdout().is_terminal()) {
                 (true, _) => print(&screen),
                 (_, true) => print(&format!("{CLEAR_SCREEN}{now}\n{screen}")),
                 _ => print(&format!("{now}\n{screen}")).and(print("")),

@@ -7,9 +7,9 @@ mod masters;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::config::LogLevel;
-use cfs_master::env::{tokio::production, Env};
+use cfs_master::env::{Env, tokio::production};
 use cfs_master::observe::log;
-use cfs_master::stand_ins::{http, Fleet, FleetOptions, Shape};
+use cfs_master::stand_ins::{Fleet, FleetOptions, Shape, http};
 use masters::Masters;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 use time::UtcOffset;
-use tokio::signal::unix::{signal, SignalKind};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 const USAGE: &str = "\
@@ -83,10 +83,8 @@ pub fn main(words: &[String]) -> ExitCode {
     let outcome = runtime.block_on(run(&arguments, &dir));
     // Tasks that still hold a store end here.
     runtime.shutdown_timeout(Duration::from_secs(2));
-    if temporary {
-        if let Err(error) = std::fs::remove_dir_all(&dir) {
-            eprintln!("{}: {error}", dir.display());
-        }
+    if temporary && let Err(error) = std::fs::remove_dir_all(&dir) {
+        eprintln!("{}: {error}", dir.display());
     }
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -198,10 +196,9 @@ impl Cluster {
             let by = self.env.now() + Duration::from_secs(30);
             if let Ok(answer) =
                 http::call(&self.env, &master, Method::GET, &target, Bytes::new(), by, by).await
+                && let Ok(reply) = serde_json::from_slice(&answer.body)
             {
-                if let Ok(reply) = serde_json::from_slice(&answer.body) {
-                    return Some(reply);
-                }
+                return Some(reply);
             }
         }
         None
@@ -255,7 +252,9 @@ impl Cluster {
         ] {
             println!("  curl -s 'http://{master}{path}'");
         }
-        println!("to watch the autopilot heal and balance, enable it, and then type `down` or `add` as below:");
+        println!(
+            "to watch the autopilot heal and balance, enable it, and then type `down` or `add` as below:"
+        );
         println!("  cfs-master ctl --addr {master} autopilot set all on --wait 1m");
         println!("  cfs-master ctl --addr {master} autopilot");
         println!(

@@ -3,7 +3,7 @@
 use crate::cli::arguments;
 use cfs_master::api::typed;
 use cfs_master::features::autopilot::routes::{
-    mode, window, ADDED_NODES, BALANCE_GIB, COPIES, WAIT_SECS,
+    ADDED_NODES, BALANCE_GIB, COPIES, WAIT_SECS, mode, window,
 };
 use cfs_master::internal::plan::{
     autopilot::Kept, names::compare, placement::machine, racks::Rack,
@@ -14,8 +14,7 @@ use std::net::ToSocketAddrs;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-pub const KEYS: &str =
-    "a duty (such as heal=on), wait, node-copies, disk-copies, balance-gib, window, heal-pairs, \
+pub const KEYS: &str = "a duty (such as heal=on), wait, node-copies, disk-copies, balance-gib, window, heal-pairs, \
     copy-mib, link-mib, verifiers, overwritten (% of partitions) or compared (% of their bytes)";
 const PAUSE_SECS: RangeInclusive<u64> = 0..=365 * 86_400;
 const MIB: RangeInclusive<u64> = 1..=1_000_000;
@@ -35,7 +34,10 @@ pub fn events(
         let event = event(snapshot, action, what).map_err(|why| format!("{text}: {why}"))?;
         Ok(Scheduled { at, event, text })
     };
-    first.chain(then.chunks_exact(3).map(|it| [&*it[0], &it[1], &it[2]])).map(schedule).collect()
+    first
+        .chain(then.as_chunks().0.iter().map(|it| it.each_ref().map(String::as_str)))
+        .map(schedule)
+        .collect()
 }
 
 fn event(snapshot: &Snapshot, action: &str, what: &str) -> Result<Event, String> {

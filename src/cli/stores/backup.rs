@@ -2,7 +2,7 @@
 
 use super::owner::Place;
 use super::schedule::write_whole;
-use super::source::{found, full, Source};
+use super::source::{Source, found, full};
 use crate::cli::client::ClientOptions;
 use cfs_master::limits::SNAPSHOT_BYTES_MAX;
 use cfs_master::state::Backup;
@@ -46,7 +46,9 @@ impl BackUp {
         place.hand_over()?;
         if backup.made == 0 || OffsetDateTime::now_utc().unix_timestamp() - backup.made > STALE_SECS
         {
-            eprintln!("warning: this master has no leader, or its clock is behind: the backup may be out of date");
+            eprintln!(
+                "warning: this master has no leader, or its clock is behind: the backup may be out of date"
+            );
         }
         println!("{name}: {} records of cluster {}", backup.pairs.len() - 1, backup.cluster);
         Ok(())

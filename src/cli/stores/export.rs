@@ -54,7 +54,10 @@ impl Export {
         place.hand_over()?;
         println!("{}: {count} records for the Go masters", self.to_go.display());
         if let Some(mode) = protection.map(|it| it.mode()).filter(|mode| *mode != Mode::Off) {
-            println!("warning: access control ({}), roles and tokens are not exported: the Go masters will not enforce them", mode.text());
+            println!(
+                "warning: access control ({}), roles and tokens are not exported: the Go masters will not enforce them",
+                mode.text()
+            );
         }
         if under_way > 0 {
             println!("{under_way} replica moves were in progress: request them again");

@@ -1,7 +1,7 @@
 //! `cfs-master import`.
 
 use super::source::{found, full};
-use super::target::{are_empty, Target};
+use super::target::{Target, are_empty};
 use crate::cli::preflight::refuse_superseded;
 use cfs_master::config::Config;
 use cfs_master::env::rocks::StoppedStore;
@@ -45,7 +45,9 @@ impl Import {
         // Only cfs-masters keep notes about their group.
         let imported = (findings.left_out == 0).then(imported).unwrap_or_default();
         self.to.fill(config, &source, &from, &findings, imported).await?;
-        println!("Start all masters once each has an imported or empty storeDir. The one with the highest applied index bootstraps the raft group, and the others copy its state.");
+        println!(
+            "Start all masters once each has an imported or empty storeDir. The one with the highest applied index bootstraps the raft group, and the others copy its state."
+        );
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! `cfs-master rebuild`.
 
-use super::target::{are_empty, fill, NEXT};
+use super::target::{NEXT, are_empty, fill};
 use cfs_master::api::client::Client;
 use cfs_master::config::Config;
 use cfs_master::env::tokio::production;

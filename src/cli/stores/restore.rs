@@ -1,7 +1,7 @@
 //! `cfs-master restore`.
 
-use super::source::{found, full, Source};
-use super::target::{are_empty, Target, NEXT};
+use super::source::{Source, found, full};
+use super::target::{NEXT, Target, are_empty};
 use cfs_master::config::Config;
 use cfs_master::restore;
 use clap::Args;

@@ -1,8 +1,8 @@
 //! The backup or store that a command reads.
 
+use cfs_master::env::View;
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::storage::each_piece;
-use cfs_master::env::View;
 use cfs_master::import::{self, Findings, ImportError};
 use cfs_master::state::{Backup, State};
 use std::fs;

@@ -3,8 +3,8 @@
 //! One batch would do the same. But it is copied twice in memory and written twice, and its sync
 //! holds up that of each raft log on the same disk.
 
-use super::{options, Pair};
-use rocksdb::{Error, IngestExternalFileOptions, SstFileWriter, DB};
+use super::{Pair, options};
+use rocksdb::{DB, Error, IngestExternalFileOptions, SstFileWriter};
 use std::fs;
 
 /// In the store's directory, where RocksDB takes no notice of it.

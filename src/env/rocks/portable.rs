@@ -4,7 +4,7 @@
 //! log, and the release that opens the directory makes its own tables of them.
 
 use super::super::StoreError;
-use rocksdb::{Options, WriteBatch, WriteOptions, DB};
+use rocksdb::{DB, Options, WriteBatch, WriteOptions};
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -3,8 +3,8 @@
 use super::super::storage::Pair;
 use super::super::{StoreError, View};
 use super::Reads;
-use rocksdb::{DBRecoveryMode, Options, DB};
-use rustix::fs::{fcntl_lock, FlockOperation};
+use rocksdb::{DB, DBRecoveryMode, Options};
+use rustix::fs::{FlockOperation, fcntl_lock};
 use rustix::io::Errno;
 use std::fs::File;
 use std::io;

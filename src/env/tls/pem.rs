@@ -1,19 +1,18 @@
 //! Reads certificates and keys, and says in an operator's words why one cannot be used.
 
-use super::files::{wrong, TlsError};
+use super::files::{TlsError, wrong};
 use crate::saved;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::io;
 use std::path::Path;
-use x509_cert::der::oid::db::rfc5280::{ID_KP_CLIENT_AUTH, ID_KP_SERVER_AUTH};
 use x509_cert::der::Decode;
+use x509_cert::der::oid::db::rfc5280::{ID_KP_CLIENT_AUTH, ID_KP_SERVER_AUTH};
 use x509_cert::ext::pkix::{BasicConstraints, ExtendedKeyUsage};
 use x509_cert::{Certificate, Version};
 
-const IS_A_CA: &str =
-    "this is a CA certificate (basicConstraints CA:TRUE, the default of openssl req -x509): \
+const IS_A_CA: &str = "this is a CA certificate (basicConstraints CA:TRUE, the default of openssl req -x509): \
     create one with -addext basicConstraints=critical,CA:FALSE";
 
 /// The bytes of a file, and its PEM text without indentation; `None` for a binary file.
@@ -28,11 +27,18 @@ fn read(file: &Path) -> Result<(Vec<u8>, Option<String>), TlsError> {
 pub fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let all = match read(file)? {
         (_, Some(text)) => {
-            let all = CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>();
-            all.map_err(|why| wrong(file)(format!("the PEM data is corrupt or truncated ({why}): copy it again")))?
+            let all =
+                CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>();
+            all.map_err(|why| {
+                wrong(file)(format!("the PEM data is corrupt or truncated ({why}): copy it again"))
+            })?
         }
         (bytes, None) if Certificate::from_der(&bytes).is_ok() => vec![bytes.into()],
-        (_, None) => return Err(wrong(file)("expected a PEM certificate, found binary data: convert a PKCS#12 file with openssl pkcs12 -nokeys")),
+        (_, None) => {
+            return Err(wrong(file)(
+                "expected a PEM certificate, found binary data: convert a PKCS#12 file with openssl pkcs12 -nokeys",
+            ));
+        }
     };
     match all.is_empty() {
         true => Err(wrong(file)("expected a PEM certificate, found none")),
@@ -46,7 +52,7 @@ pub fn key(file: &Path, provider: &CryptoProvider) -> Result<PrivateKeyDer<'stat
         (_, Some(text)) if text.contains("ENCRYPTED") => {
             return Err(wrong(file)(
                 "the key is encrypted: decrypt it with openssl pkey -in KEY -out NEW",
-            ))
+            ));
         }
         (_, Some(text)) => PrivateKeyDer::from_pem_slice(text.as_bytes()).ok(),
         (bytes, None) => PrivateKeyDer::try_from(bytes).ok(),
@@ -72,9 +78,13 @@ pub(crate) fn check_own(
     let lacks = |usage| usages.as_ref().is_some_and(|(_, all)| !all.0.contains(&usage));
     let is_ca = own.get_extension::<BasicConstraints>().ok().flatten().is_some_and(|(_, it)| it.ca);
     Err(wrong(file)(match () {
-        () if own.version() != Version::V3 => "the certificate has X.509 version 1: sign it again with extensions, for example with openssl x509 -req -extfile and a subjectAltName",
+        () if own.version() != Version::V3 => {
+            "the certificate has X.509 version 1: sign it again with extensions, for example with openssl x509 -req -extfile and a subjectAltName"
+        }
         () if to_masters && is_ca => IS_A_CA,
-        () if to_masters && (lacks(ID_KP_CLIENT_AUTH) || lacks(ID_KP_SERVER_AUTH)) => "with tlsMasters the certificate needs the extended key usages serverAuth and clientAuth, because masters present it both as servers and as clients",
+        () if to_masters && (lacks(ID_KP_CLIENT_AUTH) || lacks(ID_KP_SERVER_AUTH)) => {
+            "with tlsMasters the certificate needs the extended key usages serverAuth and clientAuth, because masters present it both as servers and as clients"
+        }
         () => return Ok(()),
     }))
 }
@@ -90,8 +100,14 @@ pub fn explained(why: io::Error) -> io::Error {
     let text = why.to_string();
     let remedies = [
         ("CaUsedAsEndEntity", IS_A_CA),
-        ("UnknownIssuer", "the server's certificate is not signed by the trusted CA (--ca, tlsCa), or the server does not send its intermediate certificates"),
-        ("not valid for name", "the address you connect to must be a subjectAltName of the server's certificate"),
+        (
+            "UnknownIssuer",
+            "the server's certificate is not signed by the trusted CA (--ca, tlsCa), or the server does not send its intermediate certificates",
+        ),
+        (
+            "not valid for name",
+            "the address you connect to must be a subjectAltName of the server's certificate",
+        ),
         ("certificate expired", "renew the server's certificate"),
         ("InvalidContentType", "this port does not use TLS"),
     ];

@@ -1,21 +1,21 @@
 //! Connections that may turn out to be TLS.
 
-use super::{pem, Accepts};
+use super::{Accepts, pem};
 use crate::{Io, Names, Stream};
-use rustls::pki_types::UnixTime;
 use rustls::ServerConfig;
+use rustls::pki_types::UnixTime;
 use std::future::Future;
 use std::io::{self, IoSlice};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{ready, Context, Poll};
+use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::{TlsAcceptor, TlsStream};
-use x509_cert::der::Decode;
-use x509_cert::ext::pkix::name::GeneralName;
-use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::Certificate;
+use x509_cert::der::Decode;
+use x509_cert::ext::pkix::SubjectAltName;
+use x509_cert::ext::pkix::name::GeneralName;
 
 /// The first byte of each TLS connection: a handshake follows.
 const HANDSHAKE: u8 = 0x16;
@@ -42,11 +42,11 @@ impl AsyncRead for Begun {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if buf.remaining() > 0 {
-            if let Some(first) = self.first.take() {
-                buf.put_slice(&[first]);
-                return Poll::Ready(Ok(()));
-            }
+        if buf.remaining() > 0
+            && let Some(first) = self.first.take()
+        {
+            buf.put_slice(&[first]);
+            return Poll::Ready(Ok(()));
         }
         Pin::new(&mut self.stream).poll_read(cx, buf)
     }
@@ -155,17 +155,14 @@ impl Arriving {
                     let names = chain.first().map(|shown| names(shown)).unwrap_or_default();
                     let has_roles = !matches!(self.accepts, Accepts::Named(_));
                     self.ends = chain.first().and_then(pem::end_of).filter(|_| has_roles);
-                    if let Accepts::Named(wanted) = &self.accepts {
-                        if !chain
+                    if let Accepts::Named(wanted) = &self.accepts
+                        && !chain
                             .first()
                             .is_some_and(|shown| wanted.iter().any(|it| pem::is_for(shown, it)))
-                        {
-                            let why = format!("the client certificate is for {names:?}");
-                            tracing::warn!(
-                                "connection rejected: {why}, expected one of {wanted:?}"
-                            );
-                            return Poll::Ready(Err(io::Error::other(why)));
-                        }
+                    {
+                        let why = format!("the client certificate is for {names:?}");
+                        tracing::warn!("connection rejected: {why}, expected one of {wanted:?}");
+                        return Poll::Ready(Err(io::Error::other(why)));
                     }
                     // They are known before the first request is read.
                     let _ = self.names.set(names);

@@ -11,11 +11,11 @@ use crate::api::route::*;
 use crate::api::typed::{self, Selector};
 use crate::master::rehearsal::with_snapshot;
 use crate::model::{Autopilot, Duty, DutyMode, Hold, Outage};
-use crate::plan::autopilot::{record_of, Kept, WhatIf};
+use crate::plan::autopilot::{Kept, WhatIf, record_of};
 use crate::plan::copies::is_inherited;
 use crate::plan::slow;
 use crate::view::units::age;
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 use std::ops::RangeInclusive;
 
 const FORMAT: Input = may("format", Text);

@@ -5,9 +5,9 @@ use crate::master::cleanup::still_leads;
 use crate::master::leaders::ask_to_lead;
 use crate::master::moves::replicas::commit_request;
 use crate::master::rehearsal::{self, with_snapshot};
-use crate::master::{probe, Master};
+use crate::master::{Master, probe};
 use crate::model::{Autopilot, Key};
-use crate::plan::autopilot::{record_of, Kept, Preview, Senses, WhatIf};
+use crate::plan::autopilot::{Kept, Preview, Senses, WhatIf, record_of};
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
 use std::sync::Arc;
@@ -41,12 +41,12 @@ pub(crate) async fn round(master: &Master, term: Term) {
                 refusals.iter().for_each(|why| tracing::info!(%why, "autopilot move refused"))
             }
             Err(why) => {
-                return tracing::info!(%why, "failed to commit the autopilot's round: will retry")
+                return tracing::info!(%why, "failed to commit the autopilot's round: will retry");
             }
         }
         for it in &decision.moves {
             tracing::info!(
-                partition = it.key.1 .0,
+                partition = it.key.1.0,
                 kind = it.key.0.text(),
                 it.from,
                 it.to,

@@ -2,7 +2,7 @@
 
 use crate::model::{Autopilot, AutopilotSettings, Brake, Duty, DutyMode};
 use crate::plan::autopilot::{
-    explain, Cause, Kept, Obstacle, Preview, Progress, Proposal, Spread, Status,
+    Cause, Kept, Obstacle, Preview, Progress, Proposal, Spread, Status, explain,
 };
 use crate::plan::cluster::Cluster;
 use crate::plan::reports::sum;
@@ -181,7 +181,10 @@ impl SpreadView {
     fn lines(all: &[Self], prefix: &str) -> String {
         let line =
             |Self { zone, media, nodes, lowest_percent, mean_percent, highest_percent }: &Self| {
-                format!("{prefix}zone {} ({media}): {nodes} data nodes, {lowest_percent:.1} to {highest_percent:.1} % full, mean {mean_percent:.1} %\n", printable(zone))
+                format!(
+                    "{prefix}zone {} ({media}): {nodes} data nodes, {lowest_percent:.1} to {highest_percent:.1} % full, mean {mean_percent:.1} %\n",
+                    printable(zone)
+                )
             };
         all.iter().map(line).collect()
     }

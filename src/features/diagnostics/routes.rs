@@ -21,10 +21,10 @@ use crate::features::diagnostics::rules::tolerance;
 use crate::ids::PartitionId;
 use crate::model::{InternedList, Move, PartitionKind, QuietKind, Silence};
 use crate::plan::autopilot::record_of;
-use crate::plan::moves::precedence::{waits_behind, Displaced};
+use crate::plan::moves::precedence::{Displaced, waits_behind};
 use crate::view::autopilot::{outage_text, wait_text};
 use crate::view::units::count;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 
 const FORMAT: Input = may("format", Text);
 

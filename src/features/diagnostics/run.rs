@@ -3,12 +3,12 @@
 pub(crate) mod forecast;
 pub(super) mod steering;
 
-use super::rules::health::{self, incidents, mutes, Health, Known, Masters, Muted, Symptom};
+use super::rules::health::{self, Health, Known, Masters, Muted, Symptom, incidents, mutes};
 use super::rules::leaders::led_by;
 use super::rules::stops;
 use super::rules::takers;
 use super::rules::zones::Zones;
-use crate::features::diagnostics::rules::tolerance::{has_racks, Tolerance};
+use crate::features::diagnostics::rules::tolerance::{Tolerance, has_racks};
 use crate::ids::PartitionId;
 use crate::master::fresh::report_now;
 use crate::master::heartbeat::send_heartbeat_now;
@@ -16,7 +16,7 @@ use crate::master::leaders::ask_to_lead;
 use crate::master::live::Live;
 use crate::master::replica::Replicas;
 use crate::master::standby::Reason;
-use crate::master::{mirror, Master};
+use crate::master::{Master, mirror};
 use crate::model::{PartitionKind, Silence};
 use crate::mutants::mutant;
 use crate::plan::autopilot::Kept;

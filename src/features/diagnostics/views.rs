@@ -2,7 +2,7 @@
 
 use super::rules::age;
 use super::rules::fsck::Mismatch;
-use super::rules::health::{volume_name, Health, Problem, Subject};
+use super::rules::health::{Health, Problem, Subject, volume_name};
 use super::rules::stops::Blocked;
 use super::rules::why::Answer;
 use crate::features::diagnostics::rules::tolerance::Tolerance;

@@ -1,6 +1,6 @@
 //! The flash cache as replies show it.
 
-use crate::features::flash::rules::{active_groups, Fleet};
+use crate::features::flash::rules::{Fleet, active_groups};
 use crate::go::{GoTime, List};
 use crate::model::{FlashGroup, FlashNode, PartitionStatus};
 use crate::plan::cluster::Cluster;

@@ -3,7 +3,7 @@
 use crate::api::handlers::addr::check_ip;
 use crate::api::handlers::volume::flow::{self, Flow};
 use crate::api::handlers::{look, volume};
-use crate::api::params::{parse, Params};
+use crate::api::params::{Params, parse};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -14,7 +14,7 @@ use crate::go::number::{parse_bool, parse_uint};
 use crate::master::settings;
 use crate::model::{ClusterValue, Volume, Zone};
 use crate::wire::qos::ClientReportLimitInfo;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[

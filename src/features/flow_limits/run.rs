@@ -1,6 +1,6 @@
 //! The flow limits of a volume, which its clients share.
 
-use crate::features::flow_limits::rules::{Assignment, FlowLimits, Report, CLIENTS_MAX};
+use crate::features::flow_limits::rules::{Assignment, CLIENTS_MAX, FlowLimits, Report};
 use crate::master::Master;
 use crate::model::{Counter, Volume};
 use crate::wire::reply::ApiError;

@@ -15,8 +15,8 @@ use crate::wire::report::{
 };
 use crate::wire::request::{RuleTask, SnapshotVerDelTask, VolVersionInfo};
 use crate::wire::task::status;
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -168,11 +168,7 @@ const DAY_SECS: i64 = 86_400;
 /// When it is next this hour in UTC, unix seconds.
 fn next_at(wall_secs: i64, hour: u8) -> i64 {
     let today = wall_secs.div_euclid(DAY_SECS) * DAY_SECS + i64::from(hour) * 3600;
-    if today > wall_secs {
-        today
-    } else {
-        today + DAY_SECS
-    }
+    if today > wall_secs { today } else { today + DAY_SECS }
 }
 
 /// Scans that the enabled rules of the volumes in `scope` ask for.
@@ -333,7 +329,7 @@ impl Jobs {
         results
     }
 
-    fn running(&self, state: &State) -> impl Iterator<Item = LcResult> {
+    fn running(&self, state: &State) -> impl Iterator<Item = LcResult> + use<> {
         self.results(state).into_values().filter(|result| !result.done)
     }
 

@@ -1,6 +1,6 @@
 //! Lc nodes: registration, heartbeats, and their jobs: lifecycle scans and deletions of versions.
 
-use crate::features::lifecycle::rules::{again, given, result_of, rule_task, Scope};
+use crate::features::lifecycle::rules::{Scope, again, given, result_of, rule_task};
 use crate::go::Time;
 use crate::ids::NodeId;
 use crate::master::Master;
@@ -15,7 +15,7 @@ use crate::wire::report::{
 use crate::wire::request::{
     HeartBeatRequest, LcNodeRuleTaskRequest, SnapshotVerDelTask, SnapshotVerDelTaskRequest,
 };
-use crate::wire::task::{status, Subject};
+use crate::wire::task::{Subject, status};
 use std::time::Duration;
 
 /// Attempts to stop a scan that the lc node says it does not have.
@@ -130,12 +130,12 @@ pub(crate) async fn heard(master: &Master, addr: &str, said: LcNodeHeartbeatResp
         }
         room
     };
-    if room.scan {
-        if let Some(task) = state.lc_tasks.values().next() {
-            give_scan(master, addr, task).await.unwrap_or_else(
+    if room.scan
+        && let Some(task) = state.lc_tasks.values().next()
+    {
+        give_scan(master, addr, task).await.unwrap_or_else(
                 |why| tracing::warn!(node = addr, task = task.id, %why, "failed to assign a lifecycle scan to this node: it stays queued"),
             );
-        }
     }
     for _ in 0..room.deletions {
         if !give_deletion(master, &state) {
@@ -226,12 +226,11 @@ pub(crate) async fn version_deletion_answered(
     {
         return;
     }
-    if said.status == status::SUCCEEDED {
-        if let Some(task) = &said.snapshot_ver_del_task {
-            if let Err(why) = drop_version(master, task).await {
-                return tracing::warn!(node = addr, task = said.id, %why, "failed to commit the deletion of a volume version");
-            }
-        }
+    if said.status == status::SUCCEEDED
+        && let Some(task) = &said.snapshot_ver_del_task
+        && let Err(why) = drop_version(master, task).await
+    {
+        return tracing::warn!(node = addr, task = said.id, %why, "failed to commit the deletion of a volume version");
     }
     master.live().features.lifecycle.deletion_ended(said, master.env.now().0);
 }
@@ -333,7 +332,7 @@ async fn stop_scanner(master: &Master, id: &str, node: &str) -> Result<(), Strin
             Err(e) => {
                 return Err(format!(
                     "stopLcScan failed: task({id}) doing in lcnode({node}) stop err: {e}"
-                ))
+                ));
             }
             Ok(answer) if answer.status == 200 => return Ok(()),
             Ok(answer) if answer.status == 404 => {}
@@ -341,7 +340,7 @@ async fn stop_scanner(master: &Master, id: &str, node: &str) -> Result<(), Strin
                 return Err(format!(
                     "stopLcScan: task({id}) doing in lcnode({node}) stop err: {}",
                     answer.body
-                ))
+                ));
             }
         }
     }

@@ -5,9 +5,9 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::features::meta_plans::run;
-use crate::features::meta_plans::run::{NoPlan, DRAW_UP};
+use crate::features::meta_plans::run::{DRAW_UP, NoPlan};
 use crate::master;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 
 pub const ROUTES: &[Route] = &[
     open(

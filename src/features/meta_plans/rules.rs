@@ -21,7 +21,7 @@ use crate::model::{
 };
 use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::{Chooser, NewReplica, Site};
-use crate::plan::reports::{sum, MetaNodeReport, Reports};
+use crate::plan::reports::{MetaNodeReport, Reports, sum};
 use crate::state::State;
 use crate::wire::reply::ApiError;
 use room::{Need, Reach, Room};

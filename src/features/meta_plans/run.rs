@@ -3,12 +3,12 @@
 //! The plan and its status are a record, so a new leader goes on with it.
 
 use crate::features::meta_plans::rules::execution::{self, PlanView, Step};
-use crate::features::meta_plans::rules::{kind, not_enough, relieve, status, unheard, Draft};
+use crate::features::meta_plans::rules::{Draft, kind, not_enough, relieve, status, unheard};
 use crate::ids::{PartitionId, Term};
+use crate::master::Master;
 use crate::master::leaders::ask_to_lead;
 use crate::master::moves::meta::migrate_meta_replica;
-use crate::master::moves::{meta_nodes, MetaMove};
-use crate::master::Master;
+use crate::master::moves::{MetaMove, meta_nodes};
 use crate::model::{BalancePlan, Key, MetaNode, PartitionBalance, PartitionKind};
 use crate::plan::capability::GROUP_CHECK;
 use crate::plan::cluster::Cluster;
@@ -16,7 +16,7 @@ use crate::plan::moves::drain;
 use crate::state::{State, Txn};
 use crate::view::moves::PlannedMove;
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::wire::request::IsRaftStatusOkRequest;
 use crate::wire::task::Subject;
 use std::sync::Arc;

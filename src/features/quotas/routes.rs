@@ -6,7 +6,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::features::quotas::run;
-use crate::features::quotas::run::{no_quota, QuotaMaximum};
+use crate::features::quotas::run::{QuotaMaximum, no_quota};
 use crate::features::quotas::views::{ListMasterQuotaResponse, QuotaInfo};
 use crate::go;
 use crate::go::json::{Json, Object};

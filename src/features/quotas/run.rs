@@ -1,10 +1,10 @@
 //! Directory quotas: limits on the files and bytes below directories.
 
-use crate::features::quotas::rules::{clash, Clash};
-use crate::master::usage_limits::record_limits;
+use crate::features::quotas::rules::{Clash, clash};
 use crate::master::Master;
+use crate::master::usage_limits::record_limits;
 use crate::model::{Counter, Key, Quota, QuotaPath};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::sync::Arc;
 
 /// The limits of a quota.

@@ -1,7 +1,7 @@
 //! The route of the recovery.
 
 use super::rules::{
-    broken, has_left, incomplete, incomplete_meta, missing, possible_survivor, Broken,
+    Broken, broken, has_left, incomplete, incomplete_meta, missing, possible_survivor,
 };
 use super::run::{self, Work};
 use super::views::RecoveryView;
@@ -9,7 +9,7 @@ use crate::api::handlers::named::{self, Among};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::master::fresh::{report_now, STARTING};
+use crate::master::fresh::{STARTING, report_now};
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::capability::MOVES;
 use crate::plan::liveness::Liveness;
@@ -105,9 +105,10 @@ fn look(
             Liveness::Inactive => {}
             Liveness::Active if has_lost => {}
             _ => {
-                return Err(ApiError::param(format!("{addr} is not known to be unreachable")).more(
-                    "specify only nodes that are permanently lost, or that have lost replicas",
-                ))
+                return Err(ApiError::param(format!("{addr} is not known to be unreachable"))
+                    .more(
+                        "specify only nodes that are permanently lost, or that have lost replicas",
+                    ));
             }
         }
     }

@@ -8,7 +8,7 @@ use crate::plan::life::Life;
 use crate::plan::margin::quorum;
 use crate::plan::moves::allowed::{lacks_replica, stalls_pair};
 use crate::plan::moves::attempts::Paused;
-use crate::plan::partition::{is_lost, is_reported, life, Partition};
+use crate::plan::partition::{Partition, is_lost, is_reported, life};
 use crate::plan::volume::may_be_removed;
 use crate::state::State;
 use std::collections::BTreeMap;
@@ -163,7 +163,7 @@ pub fn incomplete(state: &State) -> Vec<PartitionId> {
 mod tests {
     use super::*;
     use crate::model::{Volume, VolumeStatus};
-    use crate::plan::world::{data_report, World};
+    use crate::plan::world::{World, data_report};
 
     #[test]
     fn a_replica_is_not_lost_if_its_volume_is_being_removed() {

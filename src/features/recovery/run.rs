@@ -1,13 +1,13 @@
 //! Lets what is left of a partition go on without its lost replicas, and gives it new ones.
 
-use super::rules::{holds_up, Broken};
+use super::rules::{Broken, holds_up};
 use crate::ids::PartitionId;
+use crate::master::Master;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::moves::abandon::abandon;
 use crate::master::moves::meta::{add_meta_replica, delete_meta_replica};
 use crate::master::moves::replica_meta::add_one;
-use crate::master::moves::replicas::{delete_data_replica, makes_way, Deletion};
-use crate::master::Master;
+use crate::master::moves::replicas::{Deletion, delete_data_replica, makes_way};
 use crate::model::{PartitionKey, PartitionKind, Task};
 use crate::mutants::mutant;
 use crate::plan::capability::MOVES;

@@ -3,7 +3,7 @@
 use super::rules::Broken;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::state::State;
-use crate::wire::reply::{printable, quoted, ApiError};
+use crate::wire::reply::{ApiError, printable, quoted};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -87,7 +87,10 @@ impl RecoveryView {
         for (title, lines) in [
             ("data partitions to recover from surviving replicas", &self.usable),
             ("data partitions with no surviving replica", &self.lost),
-            ("meta partitions without quorum (start one of their nodes with its old directories)", &self.meta),
+            (
+                "meta partitions without quorum (start one of their nodes with its old directories)",
+                &self.meta,
+            ),
             ("lost replicas to rebuild from their peers", &self.missing),
             ("blocked partitions", &self.waits),
         ] {

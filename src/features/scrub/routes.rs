@@ -8,7 +8,7 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::ids::PartitionId;
 use crate::plan::reading::Reading;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::ops::RangeInclusive;
 
 pub const ROUTES: &[Route] = &[

@@ -124,7 +124,7 @@ pub fn covers(state: &State, run: &ScrubRun, id: PartitionId) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{World, WALL};
+    use crate::plan::world::{WALL, World};
 
     #[test]
     fn the_cheap_scrub_is_due_each_day_and_the_deep_one_by_a_setting() {

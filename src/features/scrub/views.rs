@@ -199,7 +199,9 @@ impl RunView {
             ),
         };
         let left_out = left_out(*skipped, last_skip);
-        format!("{depth} {number} of {scope}: {state}, {compared} of {total} partitions compared, {mib} MiB read{left_out}{meta}")
+        format!(
+            "{depth} {number} of {scope}: {state}, {compared} of {total} partitions compared, {mib} MiB read{left_out}{meta}"
+        )
     }
 }
 

@@ -3,11 +3,11 @@
 use super::rules::{self, samples::Peer};
 use crate::env::Purpose;
 use crate::ids::Term;
+use crate::master::Master;
 use crate::master::cleanup::still_leads;
 use crate::master::leaders::ask_to_lead;
-use crate::master::Master;
 use crate::model::{DutyMode, PartitionKind};
-use crate::nodes::{ping, CallError};
+use crate::nodes::{CallError, ping};
 use crate::plan::autopilot::record_of;
 use crate::plan::slow::{self, Marks};
 use futures::future::join_all;

@@ -20,7 +20,7 @@ use crate::master::masters::silent_from_now;
 use crate::model::{PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::partition::Found;
-use crate::wire::reply::{code, quoted, ApiError};
+use crate::wire::reply::{ApiError, code, quoted};
 
 const EVENTS: &[Input] = &[may("since", Text), may("about", Text), may("count", U32)];
 
@@ -269,7 +269,7 @@ async fn partitions(ctx: Ctx) -> Result<Reply, ApiError> {
             return Err(ApiError::param(format!(
                 "sort must be state, id, volume or used, found {}",
                 quoted(other)
-            )))
+            )));
         }
     };
     let node = ctx.resolved(p.get("node")).await;

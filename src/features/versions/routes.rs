@@ -9,7 +9,7 @@ use crate::features::versions::run;
 use crate::go::number::{parse_bool, parse_uint};
 use crate::go::{GoTime, List};
 use crate::model::{VersionStrategy, Volume, VolumeType};
-use crate::wire::reply::{code, errors, ApiError};
+use crate::wire::reply::{ApiError, code, errors};
 use crate::wire::request::VolVersionInfo;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -162,7 +162,9 @@ pub async fn set_strategy(ctx: Ctx) -> Result<Reply, ApiError> {
     let volume = named(&ctx, name)?;
     hot(&volume, code::VOL_NOT_EXISTS)?;
     if enable && !((0..=30).contains(&count) && (0..=168).contains(&periodic)) {
-        let text = format!("SetVerStrategy.vol {name} keepCnt {count} need in [1-30], peroidic {periodic} need in [1-168] not qualified");
+        let text = format!(
+            "SetVerStrategy.vol {name} keepCnt {count} need in [1-30], peroidic {periodic} need in [1-168] not qualified"
+        );
         return Err(ApiError::new(code::VOL_NOT_EXISTS, text));
     }
     let now = GoTime::from_unix_nanos(ctx.master.env.wall().0);
@@ -171,11 +173,7 @@ pub async fn set_strategy(ctx: Ctx) -> Result<Reply, ApiError> {
         .commit(ctx.route.path, |_, txn| {
             let mut list = run::read_list(txn, id);
             let kept = |wanted: i32, present: i64| {
-                if enable && wanted != 0 {
-                    i64::from(wanted)
-                } else {
-                    present
-                }
+                if enable && wanted != 0 { i64::from(wanted) } else { present }
             };
             list.strategy = VersionStrategy {
                 keep_ver_cnt: kept(count, list.strategy.keep_ver_cnt),

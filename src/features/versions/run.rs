@@ -1,20 +1,20 @@
 //! Snapshot versions of volumes: created and deleted with every node that serves the volume.
 
 use crate::features::versions::rules::{
-    deleting, deletion_due, may_delete, nodes, version_due, version_info, Standing,
+    Standing, deleting, deletion_due, may_delete, nodes, version_due, version_info,
 };
 use crate::go::Time;
 use crate::ids::{Term, VolumeId};
 use crate::limits;
-use crate::master::volume::volume_name;
 use crate::master::Master;
+use crate::master::volume::volume_name;
 use crate::model::{Key, VersionList, VersionStatus, VersionStrategy, VolumeVersion};
 use crate::state::Txn;
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{code, errors, ApiError};
+use crate::wire::reply::{ApiError, code, errors};
 use crate::wire::report::MultiVersionOpResponse;
-use crate::wire::request::{version_op, MultiVersionOpRequest};
-use crate::wire::task::{task_id, Subject};
+use crate::wire::request::{MultiVersionOpRequest, version_op};
+use crate::wire::task::{Subject, task_id};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -225,12 +225,11 @@ pub(crate) async fn follow_strategies(master: &Master, term: Term) {
             }
         }
         let list = list_of(master, id);
-        if let Some(ver) = deletion_due(&volume, &list) {
-            if let Err(why) =
+        if let Some(ver) = deletion_due(&volume, &list)
+            && let Err(why) =
                 delete(master, "version strategy", id, ver, list.strategy.force_update).await
-            {
-                tracing::warn!(volume = volume.name, ver, %why, "failed to delete a volume version");
-            }
+        {
+            tracing::warn!(volume = volume.name, ver, %why, "failed to delete a volume version");
         }
     }
 }

@@ -15,8 +15,8 @@ mod write;
 
 pub use float::{text_of_f32, text_of_f64};
 pub use list::List;
-pub use object::{check, parse, parse_start, wrong_type, Json, Object, VALUES_MAX};
-pub use read::{from_slice, from_start_of, from_str, from_untrusted, seed_from_str, Reader};
+pub use object::{Json, Object, VALUES_MAX, check, parse, parse_start, wrong_type};
+pub use read::{Reader, from_slice, from_start_of, from_str, from_untrusted, seed_from_str};
 pub use write::{to_string, to_vec};
 
 /// What went wrong in either direction, with the place where there is one.

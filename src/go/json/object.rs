@@ -6,10 +6,10 @@
 //!
 //! Must not know: what a text is for.
 
-use super::read::{Reader, END};
 use super::Error;
-use crate::date::parse_json_time;
+use super::read::{END, Reader};
 use crate::Time;
+use crate::date::parse_json_time;
 use serde::de::{Deserialize, Error as _, IgnoredAny};
 use std::fmt;
 
@@ -217,7 +217,9 @@ impl<'a> Object<'a> {
     /// Go's refusal of a member that cannot become `go_type`.
     fn unfit(&self, key: &str, value: &str, go_type: &str) -> Error {
         let (name, path) = (&self.name, &self.path);
-        Error::custom(format!("json: cannot unmarshal {value} into Go struct field {name}.{path}{key} of type {go_type}"))
+        Error::custom(format!(
+            "json: cannot unmarshal {value} into Go struct field {name}.{path}{key} of type {go_type}"
+        ))
     }
 
     fn mismatch<T: Default>(&mut self, key: &str, value: &str, go_type: &str) -> T {
@@ -326,10 +328,22 @@ mod tests {
     #[test]
     fn types_that_do_not_fit_are_named() {
         for (text, want) in [
-            (r#"{"id":"ua","type":"3"}"#, "json: cannot unmarshal string into Go struct field UserCreateParam.type of type proto.UserType"),
-            (r#"{"type":300}"#, "json: cannot unmarshal number 300 into Go struct field UserCreateParam.type of type proto.UserType"),
-            (r#"{"id":1,"type":300}"#, "json: cannot unmarshal number into Go struct field UserCreateParam.id of type string"),
-            (r#"{"type":"","id":1}"#, "json: cannot unmarshal string into Go struct field UserCreateParam.type of type proto.UserType"),
+            (
+                r#"{"id":"ua","type":"3"}"#,
+                "json: cannot unmarshal string into Go struct field UserCreateParam.type of type proto.UserType",
+            ),
+            (
+                r#"{"type":300}"#,
+                "json: cannot unmarshal number 300 into Go struct field UserCreateParam.type of type proto.UserType",
+            ),
+            (
+                r#"{"id":1,"type":300}"#,
+                "json: cannot unmarshal number into Go struct field UserCreateParam.id of type string",
+            ),
+            (
+                r#"{"type":"","id":1}"#,
+                "json: cannot unmarshal string into Go struct field UserCreateParam.type of type proto.UserType",
+            ),
         ] {
             let json = parse(text.as_bytes()).unwrap();
             let mut object = Object::new(&json, "proto.UserCreateParam").unwrap();

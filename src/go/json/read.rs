@@ -8,8 +8,8 @@
 //!
 //! Must not know: which structures there are.
 
-use super::write::RAW_VALUE;
 use super::Error;
+use super::write::RAW_VALUE;
 use crate::text::{quote, text_of};
 use serde::de::value::{MapAccessDeserializer, MapDeserializer, SeqDeserializer};
 use serde::de::{

@@ -4,8 +4,8 @@
 //!
 //! Must not know: which structures there are.
 
-use super::float::{text_of_f32, text_of_f64};
 use super::Error;
+use super::float::{text_of_f32, text_of_f64};
 use base64::Engine;
 use serde::ser::{self, Serialize};
 use serde_json::ser::{CompactFormatter, Formatter};
@@ -334,7 +334,7 @@ impl ser::SerializeMap for Open<'_> {
         match self.out[start] {
             b'"' => {}
             b'{' | b'[' | b'n' => {
-                return Err(ser::Error::custom("a map key must be text, a number or a bool"))
+                return Err(ser::Error::custom("a map key must be text, a number or a bool"));
             }
             _ => {
                 self.out.insert(start, b'"');

@@ -2,8 +2,8 @@
 //! committed with the change itself.
 
 use crate::limits;
-use crate::master::caller::{caller, Caller, Request};
 use crate::master::Master;
+use crate::master::caller::{Caller, Request, caller};
 use crate::model::Audited;
 use crate::state::{State, Txn};
 use std::sync::atomic::{AtomicU64, Ordering};

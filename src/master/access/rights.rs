@@ -2,14 +2,14 @@
 
 use crate::env::Purpose;
 use crate::go;
+use crate::master::Master;
 use crate::master::caller::caller_text;
 use crate::master::users::random_text;
-use crate::master::Master;
 use crate::model::protection::contains;
 use crate::model::record::Extension;
 use crate::model::{Key, Mode, Proof, Protection, Right, Role};
 use crate::state::{State, Txn};
-use crate::wire::reply::{errors, quoted, ApiError};
+use crate::wire::reply::{ApiError, errors, quoted};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::net::{IpAddr, Ipv4Addr};

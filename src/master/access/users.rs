@@ -14,7 +14,7 @@ use crate::master::Master;
 use crate::model::{AccessKey, Key, User, UserType, Volume, VolumeUsers};
 use crate::mutants::mutant;
 use crate::state::Txn;
-use crate::wire::reply::{abridged, errors, quoted, ApiError};
+use crate::wire::reply::{ApiError, abridged, errors, quoted};
 use sha1::{Digest, Sha1};
 use std::sync::Arc;
 
@@ -578,8 +578,10 @@ mod tests {
         let volumes: Vec<String> = (1..=11).map(|n| format!("v{n}")).collect();
         assert!(owns_volumes(&volumes[..2]).text().ends_with(": v1, v2"));
         assert!(owns_volumes(&volumes).text().ends_with("v10, …"));
-        assert!(why_no_user_id("1a")
-            .starts_with("\"1a\" is invalid: a user ID must begin with a letter"));
+        assert!(
+            why_no_user_id("1a")
+                .starts_with("\"1a\" is invalid: a user ID must begin with a letter")
+        );
         assert!(why_no_user_id("").starts_with("a user ID must begin with a letter"));
     }
 

@@ -2,17 +2,17 @@
 
 use crate::ids::Term;
 use crate::limits;
+use crate::master::Master;
 use crate::master::moves::backups::edit_scrub_part;
 use crate::master::moves::replicas::{asked_now, start};
-use crate::master::Master;
 use crate::model::{
     DataPartition, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase, Task,
 };
-use crate::plan::adoption::{Group, Step, ACTOR};
+use crate::plan::adoption::{ACTOR, Group, Step};
 use crate::plan::overdue::{Overdue, Restart};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 
 /// Takes the steps that concern partitions. Those of one partition are one transaction, so that an
 /// unfinished replica never counts.
@@ -79,10 +79,10 @@ fn take_one(
         group.members.iter().map(|it| recorded(it).unwrap_or_else(|| it.clone())).collect()
     };
     // A move that has begun since the plan was made knows better.
-    if let Some((kind, id)) = subject(step) {
-        if txn.read::<Move>(&Key::Move(kind, id).to_string()).is_some() {
-            return Ok(());
-        }
+    if let Some((kind, id)) = subject(step)
+        && txn.read::<Move>(&Key::Move(kind, id).to_string()).is_some()
+    {
+        return Ok(());
     }
     match step {
         Step::Change { of: (PartitionKind::Data, id), group } => {

@@ -2,8 +2,8 @@
 //! calling the masters, and it answers a heartbeat.
 
 use crate::ids::PartitionId;
-use crate::master::fresh::report_now;
 use crate::master::Master;
+use crate::master::fresh::report_now;
 use crate::model::PartitionKind;
 use crate::plan::adoption::Step;
 use crate::plan::reports::NodeKey;

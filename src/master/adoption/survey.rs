@@ -9,7 +9,7 @@ use crate::plan::capability::LOST_DISKS;
 use crate::plan::cluster::Cluster;
 use crate::plan::unrecorded::{ids_ahead, is_surveyed, silent_hosts, unrecorded, was_restored};
 use crate::state::{State, Txn};
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 use std::collections::BTreeSet;
 
 /// Whether nodes held replicas without a record at the last look, and since when that is so.

@@ -7,15 +7,15 @@
 
 use crate::limits;
 use crate::marks::Branch;
-use crate::master::speculative::Prepared;
 use crate::master::Master;
+use crate::master::speculative::Prepared;
 use crate::master::{audit, caller, setting_history};
 use crate::model::record::Extension;
 use crate::model::{Autopilot, GroupVersion, Key};
 use crate::mutants::mutant;
 use crate::raft::{Draft, ProposeError, Refusal};
 use crate::state::{Outcome, State, Stored, Txn};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -171,7 +171,7 @@ impl Master {
                     return Ok(());
                 }
                 Ok((_, Outcome::Conflict { .. })) if mutant!("conflict answered as done") => {
-                    return Ok(())
+                    return Ok(());
                 }
                 Ok((_, Outcome::Conflict { key })) => {
                     Branch::CommitConflicts.reach();
@@ -182,7 +182,7 @@ impl Master {
                 Ok((_, Outcome::Invalid { key, reason })) => {
                     return Err(ApiError::internal(format!(
                         "the change to {key} was rejected: {reason}"
-                    )))
+                    )));
                 }
                 Err(why) => return self.not_committed(actor, &why),
             }

@@ -4,7 +4,7 @@
 //! with its index in one batch and then publishes a consistent copy (O(1), the tables are
 //! persistent maps). Readers take a copy from [`Published`] and never wait for it.
 
-use crate::env::storage::{each_piece, piece_after, Pair};
+use crate::env::storage::{Pair, each_piece, piece_after};
 use crate::env::{Batch, BoxFuture, Durability, Op, Store, StoreError, Tasks};
 use crate::features::hooks::unreadable_parts;
 use crate::ids::{Index, Term};
@@ -12,11 +12,11 @@ use crate::limits::work;
 use crate::model::key;
 use crate::mutants::mutant;
 use crate::raft::{Entry, Membership, Payload, StateMachine};
-use crate::state::{digest_of_stored, DecodedPair, LoadError, Loader, Outcome, State, Writes};
+use crate::state::{DecodedPair, LoadError, Loader, Outcome, State, Writes, digest_of_stored};
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The newest applied state, for any reader.
 #[derive(Clone, Default)]
@@ -50,7 +50,9 @@ pub enum MachineError {
     #[error(transparent)]
     State(#[from] LoadError),
     /// `cfs-master import` was stopped half-way.
-    #[error("it holds an incomplete import from {from}. Empty storeDir and walDir, then run the import again")]
+    #[error(
+        "it holds an incomplete import from {from}. Empty storeDir and walDir, then run the import again"
+    )]
     HalfImported { from: String },
 }
 
@@ -154,7 +156,10 @@ impl StateMachine for Machine {
             // Of the writes to one key, such as the applied index, the store gets the last.
             let mut newest = BTreeMap::from_iter(self.state.drop_stray_revisions().0);
             if !newest.is_empty() {
-                tracing::warn!(count = newest.len(), "deleting stored revisions of records that no longer exist: if no v3.5.3 master has used this store, check the disk");
+                tracing::warn!(
+                    count = newest.len(),
+                    "deleting stored revisions of records that no longer exist: if no v3.5.3 master has used this store, check the disk"
+                );
             }
             let last = entries.last().map_or(self.state.applied, |entry| entry.index);
             let commands = entries.into_iter().filter_map(|entry| match entry.payload {

@@ -2,8 +2,8 @@
 
 use crate::ids::MasterId;
 use crate::limits;
-use crate::master::caller::end_dry_run;
 use crate::master::Master;
+use crate::master::caller::end_dry_run;
 use crate::mutants::mutant;
 use crate::raft::{Change, MemberStatus, MembershipError, ProposeError, Refusal};
 use crate::wire::reply::ApiError;

@@ -6,8 +6,8 @@
 
 use crate::env::Env;
 use crate::ids::PartitionId;
-use crate::master::live::Live;
 use crate::master::Master;
+use crate::master::live::Live;
 use crate::model::own::Handover;
 use crate::model::{Autopilot, ClusterValue, Key};
 use crate::mutants::mutant;
@@ -23,7 +23,7 @@ use crate::wire::task::Subject;
 use futures::future::join_all;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{watch, Semaphore};
+use tokio::sync::{Semaphore, watch};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const CHECKED_WITHIN: Duration = Duration::from_secs(10);

@@ -8,10 +8,10 @@ use super::replicas::stray;
 use crate::master::Master;
 use crate::model::{DataPartition, Ending, Key, Leftover, Move, PartitionKind, Phase, Task};
 use crate::plan::cluster::Cluster;
-use crate::plan::moves::allowed::is_healthy;
-use crate::plan::moves::gate::{permit, Basis};
 use crate::plan::moves::MoveChange;
-use crate::wire::reply::{errors, ApiError};
+use crate::plan::moves::allowed::is_healthy;
+use crate::plan::moves::gate::{Basis, permit};
+use crate::wire::reply::{ApiError, errors};
 use cfs_master_base::quorum::Quorum;
 
 /// Ends this move now.

@@ -6,13 +6,13 @@ use super::filling::{appends, copy, prime, removal, verify};
 use super::forwarded::{self, Outcome};
 use super::members::{self, Group};
 use crate::ids::{PartitionId, Term};
+use crate::master::Master;
 use crate::master::moves::ask_meta::ask_meta;
 use crate::master::replica::Replicas;
-use crate::master::Master;
 use crate::model::{DataPartition, Leftover, Move, PartitionKey, PartitionKind, Phase};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
-use crate::plan::moves::room::{size_of, Incoming};
+use crate::plan::moves::room::{Incoming, size_of};
 use crate::plan::moves::{Answer, Ask};
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
@@ -218,10 +218,10 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
         }
         Ask::Delete { on, force, lead: first } => {
             let answer = hosts.delete(on, *force).await;
-            if let Some(first) = first {
-                if let Answer::No(why) | Answer::Unknown(why) = hosts.lead(first).await {
-                    tracing::info!(partition = id.0, host = first.as_str(), %why, "data node did not accept leadership of a partition");
-                }
+            if let Some(first) = first
+                && let Answer::No(why) | Answer::Unknown(why) = hosts.lead(first).await
+            {
+                tracing::info!(partition = id.0, host = first.as_str(), %why, "data node did not accept leadership of a partition");
             }
             answer
         }

@@ -2,8 +2,8 @@
 
 use crate::ids::PartitionId;
 use crate::master::moves::ask::Hosts;
-use crate::model::pools::MEMORY_STORE;
 use crate::model::Move;
+use crate::model::pools::MEMORY_STORE;
 use crate::plan::moves::{Answer, Ask};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
@@ -17,10 +17,10 @@ pub(crate) async fn ask_meta(hosts: &Hosts<'_>, mv: &Move, ask: &Ask) -> Answer 
         Ask::Find { on } => find_meta_replica(hosts, on, id).await,
         Ask::Verify { from } => super::filling::verify_meta::verify(master, mv, from).await.into(),
         Ask::Delete { on, lead, .. } => {
-            if let Some(first) = lead {
-                if let Answer::No(why) | Answer::Unknown(why) = hosts.lead(first).await {
-                    tracing::info!(partition = id.0, host = first.as_str(), %why, "meta node did not accept leadership of a partition");
-                }
+            if let Some(first) = lead
+                && let Answer::No(why) | Answer::Unknown(why) = hosts.lead(first).await
+            {
+                tracing::info!(partition = id.0, host = first.as_str(), %why, "meta node did not accept leadership of a partition");
             }
             hosts.delete(on, false).await
         }

@@ -8,7 +8,7 @@ use crate::model::{
     Autopilot, DataPartition, DecommissionType, Duty, Key, Move, PartitionKind, RestoreReplica,
     Task,
 };
-use crate::plan::autopilot::{record_of, Cause, Decision, Kept, Proposal};
+use crate::plan::autopilot::{Cause, Decision, Kept, Proposal, record_of};
 use crate::plan::life::Life;
 use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
@@ -16,7 +16,7 @@ use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::Rank;
 use crate::plan::partition::{life, live_hosts};
 use crate::state::{State, Txn};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 
 /// As operators see them. The order of starts follows from `precedence::Rank` first.
 const REPAIR_WEIGHT: i64 = 6;

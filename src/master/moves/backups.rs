@@ -2,12 +2,12 @@
 
 use crate::features::hooks;
 use crate::ids::{PartitionId, Term};
+use crate::master::Master;
 use crate::master::cleanup::still_leads;
 use crate::master::heartbeat::send_heartbeat_now;
-use crate::master::Master;
 use crate::model::record::Extension;
 use crate::model::{Key, PartitionKind, Scrub};
-use crate::plan::backups::{are_all_held, Backups, Undoable};
+use crate::plan::backups::{Backups, Undoable, are_all_held};
 use crate::plan::corrupt::Corrupt;
 use crate::plan::overdue::Overdue;
 use crate::state::Txn;
@@ -65,10 +65,11 @@ pub(crate) async fn round(master: &Master, term: Term) {
         let reports = &master.live().reports;
         reports.presumes(master.env.now().0) || reports.lag.is_behind()
     };
-    if !Backups::of(&master.state()).0.is_empty() && !may_miss_restarts {
-        if let Err(why) = delete_released(master, term).await {
-            tracing::info!(%why, "could not release backups of replicas: will retry");
-        }
+    if !Backups::of(&master.state()).0.is_empty()
+        && !may_miss_restarts
+        && let Err(why) = delete_released(master, term).await
+    {
+        tracing::info!(%why, "could not release backups of replicas: will retry");
     }
 }
 

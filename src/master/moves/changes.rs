@@ -1,6 +1,6 @@
 //! Changes of the records for moves. Each is one transaction, which fails if the move has changed.
 
-use super::{decide, displace, Master};
+use super::{Master, decide, displace};
 use crate::go;
 use crate::ids::Term;
 use crate::limits;
@@ -12,9 +12,9 @@ use crate::model::{
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::HiddenSource;
 use crate::plan::fence::Fence;
-use crate::plan::moves::movable::{apply_change, Effect, Stamp};
+use crate::plan::moves::movable::{Effect, Stamp, apply_change};
 use crate::plan::moves::precedence::Displaced;
-use crate::plan::moves::{MoveChange, LATE_MAX};
+use crate::plan::moves::{LATE_MAX, MoveChange};
 use crate::plan::writes::AFTERMATH_MAX_SECS;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
@@ -192,12 +192,13 @@ pub(crate) fn make(
         txn.put(left);
     }
     // A replica may still be hidden when the move has ended, and the new host may have no repairing flag.
-    if *change == MoveChange::Joined && Fence::of(mv).is_on {
-        if let Some(damage) = txn.read::<Damage>(&Key::Damage(mv.partition).to_string()) {
-            let mut damage = Damage::clone(&damage);
-            Fence::turn_on(&mut damage.extra);
-            txn.put(damage);
-        }
+    if *change == MoveChange::Joined
+        && Fence::of(mv).is_on
+        && let Some(damage) = txn.read::<Damage>(&Key::Damage(mv.partition).to_string())
+    {
+        let mut damage = Damage::clone(&damage);
+        Fence::turn_on(&mut damage.extra);
+        txn.put(damage);
     }
     if let Some(addr) = &effect.confirmed {
         txn.delete::<Leftover>(&Key::Leftover(key.0, key.1, addr.clone()).to_string());

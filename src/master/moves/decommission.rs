@@ -2,7 +2,7 @@
 
 use super::import::read_move;
 use super::replicas::commit_request;
-use super::requests::{put_derived, Requests};
+use super::requests::{Requests, put_derived};
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::Master;
@@ -12,7 +12,7 @@ use crate::plan::moves::fields;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::wire::request::StopDataPartitionRepairRequest;
 use crate::wire::task::Subject;
 
@@ -134,11 +134,11 @@ pub(crate) async fn pause_move(
     }
     master
         .commit(actor, |_, txn| {
-            if let (Some(now), Some(dp)) = (read_move(txn, id), txn.data_partition(id)) {
-                if now.phase == mv.phase {
-                    txn.put(DataPartition { is_recover: false, ..DataPartition::clone(&dp) });
-                    put_derived(txn, Paused::set(&now, true));
-                }
+            if let (Some(now), Some(dp)) = (read_move(txn, id), txn.data_partition(id))
+                && now.phase == mv.phase
+            {
+                txn.put(DataPartition { is_recover: false, ..DataPartition::clone(&dp) });
+                put_derived(txn, Paused::set(&now, true));
             }
             Ok(())
         })
@@ -206,12 +206,12 @@ pub async fn reset_decommission(
         txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
         it.cancel(txn, (PartitionKind::Data, id));
         let key = Key::Move(PartitionKind::Data, id).to_string();
-        if txn.read::<Move>(&key).is_none() {
-            if let Some(dp) = txn.data_partition(id) {
-                let mut dp = DataPartition::clone(&dp);
-                fields::clear(&mut dp);
-                txn.put(dp);
-            }
+        if txn.read::<Move>(&key).is_none()
+            && let Some(dp) = txn.data_partition(id)
+        {
+            let mut dp = DataPartition::clone(&dp);
+            fields::clear(&mut dp);
+            txn.put(dp);
         }
         Ok(())
     })

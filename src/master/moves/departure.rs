@@ -69,7 +69,7 @@ fn hold_pending_backups(state: &State, txn: &mut Txn, id: PartitionId) {
 mod small_worlds {
     use super::*;
     use crate::model::{Finding, Task};
-    use crate::plan::world::{choices::for_all, World};
+    use crate::plan::world::{World, choices::for_all};
 
     #[test]
     fn a_version_that_leaves_stays_known_unless_an_operator_has_called_it_wrong() {

@@ -5,7 +5,7 @@ use super::import::read_move;
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, Ending, Key, Move, PartitionKind};
 use crate::plan::moves::drain::disk;
-use crate::plan::moves::precedence::{yields, Displaced, Rank};
+use crate::plan::moves::precedence::{Displaced, Rank, yields};
 use crate::state::{State, Txn};
 
 /// A request that may start a move of a data partition.

@@ -4,8 +4,8 @@
 //! refused, and the master may take any node for the leader. So only the members that it reports are evidence.
 
 use crate::ids::PartitionId;
-use crate::master::fresh::report_now;
 use crate::master::Master;
+use crate::master::fresh::report_now;
 use crate::model::PartitionKind;
 use crate::mutants::mutant;
 use crate::plan::capability::FORWARDED_RESULT;

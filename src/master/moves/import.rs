@@ -178,10 +178,10 @@ fn adopt(state: &State, dp: &DataPartition, wall: i64, term: Term) -> Option<Ado
 
 #[cfg(test)]
 mod tests {
-    use super::{adopt, left_behind, Adopted};
+    use super::{Adopted, adopt, left_behind};
     use crate::ids::Term;
     use crate::model::{DataPartition, DecommissionStatus, Move, Phase, Task};
-    use crate::plan::world::{data_addr, World, WALL};
+    use crate::plan::world::{WALL, World, data_addr};
 
     const TERM: Term = Term(7);
 

@@ -6,15 +6,15 @@ use super::decide;
 use crate::env::Purpose;
 use crate::ids::PartitionId;
 use crate::limits;
-use crate::master::moves::replicas::{commit_request, same_move, wait_for_move, wait_until_free};
 use crate::master::Master;
+use crate::master::moves::replicas::{commit_request, same_move, wait_for_move, wait_until_free};
 use crate::model::{MetaPartition, Move, PartitionKey, PartitionKind, Task};
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::meta::{allowed, target};
 use crate::plan::placement::{Random, Selectors};
 use crate::view::moves::PlannedMove;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -6,10 +6,10 @@ use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::model::{DataPartition, DecommissionType, PartitionKind};
 use crate::plan::autopilot::{Drains, Refusal};
+use crate::plan::moves::MoveChange;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::Stamp;
 use crate::plan::moves::queue::{self, Loads};
-use crate::plan::moves::MoveChange;
 use crate::plan::moves::{allowed, disks, drain};
 use crate::view::moves::PlannedMove;
 
@@ -92,16 +92,14 @@ fn preview(
             match mark::judge(&cluster, dp, under_way.map(|mv| &**mv), request) {
                 Verdict::Mark { from, raft_force, weight, .. } => (from, raft_force, weight),
                 Verdict::Resume => {
-                    return planned(&request.from, "", "resume the paused move".into())
+                    return planned(&request.from, "", "resume the paused move".into());
                 }
                 Verdict::Performing { why, .. } | Verdict::Refuse(why) => {
-                    return planned(&request.from, "", why.to_string())
+                    return planned(&request.from, "", why.to_string());
                 }
             };
-        if !force {
-            if let Err(why) = allowed::may_be_replaced(&cluster, dp, &from, false) {
-                return planned(&from, "", why.explanation().to_owned());
-            }
+        if !force && let Err(why) = allowed::may_be_replaced(&cluster, dp, &from, false) {
+            return planned(&from, "", why.explanation().to_owned());
         }
         let mut marked = dp.clone();
         let mv = mark::mark(&cluster, &mut marked, request, &from, force, weight, &stamp);

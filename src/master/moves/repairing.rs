@@ -2,23 +2,23 @@
 
 use crate::ids::{PartitionId, Term};
 use crate::limits;
+use crate::master::Master;
 use crate::master::cleanup::still_leads;
 use crate::master::moves::ask::Hosts;
 use crate::master::moves::members::ask_each;
 use crate::master::replica::Replicas;
-use crate::master::Master;
 use crate::model::{DataPartition, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::capability::{REPAIRING_FLAG, SKIPS_ENTRIES};
-use crate::plan::copies::{ended_within, hides_replica, VIEWS_RENEWED_SECS};
+use crate::plan::copies::{VIEWS_RENEWED_SECS, ended_within, hides_replica};
 use crate::plan::data_partition::leader;
 use crate::plan::moves::{Answer, LATE_MAX};
 use crate::plan::reports::DataPartitionReports;
 use crate::wire::opcode::Opcode;
 use crate::wire::request::SetDataPartitionRepairingStatusRequest;
 use crate::wire::task::Subject;
-use futures::stream::{self, StreamExt};
 use futures::FutureExt;
+use futures::stream::{self, StreamExt};
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::time::Duration;

@@ -1,14 +1,14 @@
 //! Repairs data partitions whose record and raft group name different hosts, if switched on.
 
 use super::replicas::{asked, commit_request, is_moving, start, stray};
-use super::requests::{member_id, removal, Requests};
+use super::requests::{Requests, member_id, removal};
 use crate::env::Purpose;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::marks::Branch;
+use crate::master::Master;
 use crate::master::cleanup::still_leads;
 use crate::master::version::require_verification;
-use crate::master::Master;
 use crate::model::{
     DataPartition, DecommissionStatus, Key, Leftover, Move, PartitionKind, Phase, RestoreReplica,
     Task,
@@ -23,7 +23,7 @@ use crate::plan::moves::queue::best_target;
 use crate::plan::moves::replica_meta::Repair;
 use crate::plan::moves::room::Incoming;
 use crate::state::{State, Txn};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 
 /// Actor of these moves.
 const ACTOR: &str = "replica meta repair";

@@ -5,21 +5,21 @@
 
 use crate::ids::{PartitionId, Term};
 use crate::limits;
+use crate::master::Master;
 use crate::master::cleanup::still_leads;
 use crate::master::moves::ask::Hosts;
 use crate::master::moves::requests::Requests;
-use crate::master::Master;
 use crate::model::{
     Counter, DataPartition, Ending, Leftover, Move, PartitionKey, PartitionKind, Phase,
     RestoreReplica, StepTaken, Task,
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::moves::gate::{permit, Basis};
-use crate::plan::moves::precedence::{yields, Rank};
-use crate::plan::moves::{allowed, Answer, ASK_AGAIN_AFTER};
+use crate::plan::moves::gate::{Basis, permit};
+use crate::plan::moves::precedence::{Rank, yields};
+use crate::plan::moves::{ASK_AGAIN_AFTER, Answer, allowed};
 use crate::state::{State, Txn};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::time::Duration;
 
 /// A request to add or delete a replica waits this long for another move of the partition to end
@@ -252,11 +252,11 @@ pub(crate) async fn wait_for_move(
                     && (mv.phase.fills() || mv.transfer.evidence.is_some())
                     && master.env.now() >= patient_until =>
             {
-                return Ok(())
+                return Ok(());
             }
             // The move goes on after this answer, towards another node.
             Some(mv) if mv.kind == PartitionKind::Meta && mv.phase == Phase::Waiting => {
-                return Err(ApiError::internal(mv.error.clone()))
+                return Err(ApiError::internal(mv.error.clone()));
             }
             Some(mv) => {
                 let known = master.live().moves.fault(mv);

@@ -4,14 +4,14 @@
 
 use super::changes::{make, stamp_at};
 use super::decommission::Marked;
-use super::displace::{displacing, Claim};
+use super::displace::{Claim, displacing};
 use super::import::read_move;
 use super::meta::{is_new_host, moving};
 use super::replicas::{asked, asked_now, check_deletion, performing, start, taken};
 use super::{Deletion, MetaMove};
 use crate::ids::{NodeId, PartitionId, Term};
-use crate::master::version::require_verification;
 use crate::master::Master;
+use crate::master::version::require_verification;
 use crate::model::{
     DataPartition, Ending, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind,
     Phase, RestoreReplica, Task,
@@ -23,17 +23,17 @@ use crate::plan::eligibility::{Chooser, NewReplica, Site};
 use crate::plan::fence;
 use crate::plan::life::Life;
 use crate::plan::moves::attempts::Paused;
-use crate::plan::moves::gate::{may_be_expelled, Forced};
+use crate::plan::moves::gate::{Forced, may_be_expelled};
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
-use crate::plan::moves::movable::{has_old_replica, Stamp};
+use crate::plan::moves::movable::{Stamp, has_old_replica};
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::room::Incoming;
-use crate::plan::moves::{allowed, fields, meta, MoveChange};
+use crate::plan::moves::{MoveChange, allowed, fields, meta};
 use crate::plan::partition::{is_lost, life};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
-use crate::wire::reply::{errors, no_node, ApiError};
+use crate::wire::reply::{ApiError, errors, no_node};
 
 /// Who asks which leader, and the cluster that the transaction is built on.
 pub struct Requests<'a> {
@@ -142,7 +142,7 @@ impl Requests<'_> {
                 match start(txn, mv) {
                     Ok(_) => txn.put(dp),
                     Err(()) => {
-                        return Marked::Performing { same_source: false, why: mark::performing() }
+                        return Marked::Performing { same_source: false, why: mark::performing() };
                     }
                 }
                 Marked::Queued(carried)

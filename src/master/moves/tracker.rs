@@ -1,7 +1,7 @@
 //! What a leader remembers of moves and leftovers between their steps.
 
-use super::filling::appends::Sources;
 use super::LeftoverKey;
+use super::filling::appends::Sources;
 use crate::env::Mono;
 use crate::ids::{PartitionId, Term};
 use crate::master::live::Live;

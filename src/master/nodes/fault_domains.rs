@@ -8,7 +8,7 @@ use crate::master::Master;
 use crate::model::{Counter, GroupStatus, Key, NodeSetGroup, Volume, ZoneDomain};
 use crate::plan::placement::domain;
 use crate::state::{State, Txn};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 
 /// Stores the first record of fault domains. Zones that exist by then stay outside of them.
 pub(crate) fn found_fault_domains(master: &Master, state: &State, txn: &mut Txn) {

@@ -1,9 +1,9 @@
 //! Reports that are newer than a question. A node that has just stopped counts as live for 18 s more.
 
-use crate::master::heartbeat::{heartbeat_opcode, Heartbeats};
 use crate::master::Master;
+use crate::master::heartbeat::{Heartbeats, heartbeat_opcode};
 use crate::model::PartitionKind;
-use crate::nodes::{new_task, CallError};
+use crate::nodes::{CallError, new_task};
 use crate::plan::capability::REQUEST_ID;
 use crate::plan::reports::{NodeKey, Visitor};
 use crate::wire::report::Response;
@@ -38,7 +38,7 @@ struct Waiting<'a>(&'a Awaited, String);
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        self.0 .0.lock().remove(&self.1);
+        self.0.0.lock().remove(&self.1);
     }
 }
 

@@ -6,7 +6,7 @@ mod responses;
 pub(crate) mod waiting;
 
 pub(crate) use requests::Heartbeats;
-pub use requests::{different_ports, HEARTBEAT_KEPT_FOR};
+pub use requests::{HEARTBEAT_KEPT_FOR, different_ports};
 pub(crate) use responses::tell_end;
 pub use responses::{read, task_answered};
 

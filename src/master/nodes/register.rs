@@ -3,17 +3,17 @@
 //! A registration is one transaction. In v3.5.3 a failure may leave an id, zone or node set behind.
 
 use crate::ids::{NodeId, NodeSetId};
+use crate::master::Master;
 use crate::master::admission::admit;
 use crate::master::adoption::survey::raise_ids;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::settings::zone_or_new;
 use crate::master::standby::Heard;
-use crate::master::Master;
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::topology::zone_or_default;
 use crate::model::{Counter, DataNode, MediaType, MetaNode, NodeSet, PartitionKind, Zone};
 use crate::mutants::mutant;
-use crate::plan::adoption::{may_take_id, RunningId};
+use crate::plan::adoption::{RunningId, may_take_id};
 use crate::plan::names::twin_zone;
 use crate::plan::node_set::{set_with_most_room, sets_to_make};
 use crate::plan::racks::{self, Rack, RackLevel};

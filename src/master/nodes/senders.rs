@@ -3,7 +3,7 @@
 
 use crate::env::Env;
 use crate::master::Master;
-use crate::nodes::{encode, new_task, CallError, NodeClient, Shared};
+use crate::nodes::{CallError, NodeClient, Shared, encode, new_task};
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::task::Subject;

@@ -1,8 +1,8 @@
 //! Caches a forecast and bounds its cost. Only a request computes one.
 
-use super::{with_snapshot, Snapshot};
-use crate::master::live::Live;
+use super::{Snapshot, with_snapshot};
 use crate::master::Master;
+use crate::master::live::Live;
 use std::sync::Arc;
 use std::time::Duration;
 

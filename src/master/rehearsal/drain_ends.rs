@@ -1,6 +1,6 @@
 //! Rehearses the drains that run now, to tell when each ends.
 
-use super::forecast::{has_stalled, STEPS_MAX};
+use super::forecast::{STEPS_MAX, has_stalled};
 use super::{Engine, Snapshot};
 use crate::model::DecommissionStatus as Status;
 use crate::plan::forecast::{DrainEnds, Drained};

@@ -2,7 +2,7 @@
 
 use super::engine::Engine;
 use crate::model::{DecommissionDisk, DecommissionStatus};
-use crate::plan::moves::disks::{is_stuck, leavers, to_start_beside, Tally};
+use crate::plan::moves::disks::{Tally, is_stuck, leavers, to_start_beside};
 use crate::plan::moves::drain::{disk, meta, node};
 use crate::state::State;
 

@@ -11,7 +11,7 @@ use crate::master::moves::changes::{make_unless_overtaken, peers};
 use crate::master::moves::decisions::Decisions;
 use crate::master::moves::requests::Requests;
 use crate::model::{Autopilot, Duty, DutyMode, Move, PartitionKey, PartitionKind, Phase};
-use crate::plan::autopilot::{record_of, Decision, Kept, Pilot, Senses, ROUND_INTERVAL};
+use crate::plan::autopilot::{Decision, Kept, Pilot, ROUND_INTERVAL, Senses, record_of};
 use crate::plan::cluster::Moment;
 use crate::plan::moves::{AfterAnswer, MoveChange, Next};
 use crate::plan::rules::Rules;

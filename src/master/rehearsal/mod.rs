@@ -33,6 +33,6 @@ pub(crate) use forecast::forecast;
 pub(crate) use live::with_snapshot;
 pub use plan::plan;
 pub use snapshot::Snapshot;
-pub use timeline::{rehearse, rehearse_with_progress, Scheduled, Timeline};
+pub use timeline::{Scheduled, Timeline, rehearse, rehearse_with_progress};
 pub use traffic::Speeds;
 pub use world::{Disk, Link, Node, Partition, Voter, World};

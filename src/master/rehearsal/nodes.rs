@@ -12,7 +12,7 @@ use crate::plan::margin::quorum;
 use crate::plan::moves::settling::proof_takes;
 use crate::plan::moves::{Answer, Ask, Reached};
 use crate::plan::partition::Partition;
-use crate::plan::reports::{sum, LocalPeers, Reports};
+use crate::plan::reports::{LocalPeers, Reports, sum};
 use crate::wire::reply::ApiError;
 use crate::wire::report::{BadDiskStat, DiskStat};
 use std::time::Duration;
@@ -22,11 +22,7 @@ const ALWAYS_FRESH: Duration = Duration::from_secs(1 << 32);
 
 /// The host whose replica a move fills, or compares before it leaves.
 fn subject(mv: &Move) -> &str {
-    if mv.phase == Phase::Leaving {
-        &mv.from
-    } else {
-        &mv.to.addr
-    }
+    if mv.phase == Phase::Leaving { &mv.from } else { &mv.to.addr }
 }
 
 impl Engine {
@@ -208,7 +204,7 @@ impl Engine {
             }
             (Ask::Prime { .. }, Some(_)) => return Some(Reached::Primed(None)),
             (Ask::Copy { .. }, Some(_)) => {
-                return Some(Reached::Copied { bytes: size, baseline: None })
+                return Some(Reached::Copied { bytes: size, baseline: None });
             }
             (_, Some(Job { verifies: true, bytes: bytes @ 1.., .. })) => {
                 return Some(Reached::Verified {
@@ -217,7 +213,7 @@ impl Engine {
                 });
             }
             (_, Some(_)) => {
-                return Some(Reached::Verified { evidence: Evidence::AppliedIndex, bytes_read: 0 })
+                return Some(Reached::Verified { evidence: Evidence::AppliedIndex, bytes_read: 0 });
             }
             (Ask::Prime { .. }, None) => {
                 let wait = fence::wait_secs(&self.state, mv);
@@ -270,7 +266,7 @@ impl Engine {
             return;
         };
         disk.used = disk.used.saturating_sub(size);
-        node.failing.retain(|id| *id != key.1 .0);
+        node.failing.retain(|id| *id != key.1.0);
         self.report_node(on);
     }
 }

@@ -8,7 +8,7 @@ use crate::model::{Record, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::rules::Rules;
 use crate::state::{Loader, State};
-use flate2::{bufread::GzDecoder, write::GzEncoder, Compression};
+use flate2::{Compression, bufread::GzDecoder, write::GzEncoder};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind::UnexpectedEof, Write};

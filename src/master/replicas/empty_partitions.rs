@@ -7,11 +7,11 @@
 use crate::env::Mono;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::limits;
-use crate::master::cleanup::still_leads;
 use crate::master::Master;
+use crate::master::cleanup::still_leads;
 use crate::model::{Freeze, Leftover, MetaPartition, PartitionKind, PartitionStatus};
 use crate::nodes::CallError;
-use crate::plan::empty_partitions::{judge, to_freeze, Frozen};
+use crate::plan::empty_partitions::{Frozen, judge, to_freeze};
 use crate::plan::meta_partition::leader;
 use crate::view::meta_partition::CleanTask;
 use crate::wire::opcode::Opcode;

@@ -2,7 +2,7 @@
 
 use crate::master::Master;
 use crate::model::{PartitionKey, PartitionKind};
-use crate::plan::leaders::{spread, Transfer};
+use crate::plan::leaders::{Transfer, spread};
 use crate::wire::opcode::Opcode;
 use crate::wire::task::Subject;
 use std::collections::BTreeSet;

@@ -2,20 +2,20 @@
 
 use crate::go::List;
 use crate::ids::{PartitionId, Term, VolumeId};
-use crate::master::checks::{due, Check};
-use crate::master::replica::on;
 use crate::master::Master;
+use crate::master::checks::{Check, due};
+use crate::master::replica::on;
 use crate::model::PartitionKind;
 use crate::plan::data_partition;
-use crate::plan::meta_contents::compare;
 use crate::plan::meta_contents::Differences;
+use crate::plan::meta_contents::compare;
 use crate::plan::moves::room::has_free_space;
-use crate::plan::reports::{sum, MetaPartitionReports};
+use crate::plan::reports::{MetaPartitionReports, sum};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::report::{LoadDataPartitionResponse, MetaPartitionLoadResponse};
 use crate::wire::request::{LoadDataPartitionRequest, MetaPartitionRequest};
-use crate::wire::task::{status, Subject};
+use crate::wire::task::{Subject, status};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt};
 use std::collections::BTreeMap;

@@ -7,12 +7,12 @@
 use crate::env::Purpose;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::marks::Branch;
+use crate::master::Master;
 use crate::master::adoption::survey::make_room;
 use crate::master::cleanup::abandon;
 use crate::master::fault_domains::prepare_groups;
 use crate::master::live::Live;
 use crate::master::ongoing::Doing;
-use crate::master::Master;
 use crate::model::pools::MEMORY_STORE;
 use crate::model::{
     CreateIntent, DataPartition, Key, MediaType, MetaPartition, PartitionKey, PartitionKind,
@@ -27,7 +27,7 @@ use crate::plan::unrecorded::counter_of;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::wire::request::{CreateDataPartitionRequest, CreateMetaPartitionRequest};
 use crate::wire::task::Subject;
 use futures::future::join_all;

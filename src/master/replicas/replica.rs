@@ -2,11 +2,11 @@
 
 use crate::env::Mono;
 use crate::ids::{NodeId, PartitionId};
+use crate::master::Master;
 use crate::master::moves::ask::Hosts;
-use crate::master::moves::extents::{list, Listing};
+use crate::master::moves::extents::{Listing, list};
 use crate::master::moves::members::ask_each;
 use crate::master::moves::repairing::setting_flag;
-use crate::master::Master;
 use crate::nodes::CallError;
 use crate::plan::copies::{gained_replica_at, gains_replica, hides_replica, renewal_secs};
 use crate::plan::fence::hides_replica_behind_fence;
@@ -18,8 +18,8 @@ use crate::wire::reply::ApiError;
 use crate::wire::request::RemoveDataPartitionRaftMemberRequest;
 use crate::wire::task::Subject;
 use bytes::Bytes;
-use futures::future::try_join_all;
 use futures::FutureExt;
+use futures::future::try_join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -9,7 +9,7 @@ use crate::master::cleanup::{delete_replica, put_tombstone, still_leads};
 use crate::master::marking::release_due_deletions;
 use crate::master::moves::changes::may_come_back;
 use crate::master::volume::volume_name;
-use crate::master::{users, Master};
+use crate::master::{Master, users};
 use crate::model::{
     Counter, DataPartition, Key, MetaPartition, PartitionKey, PartitionKind, Volume,
 };

@@ -1,15 +1,15 @@
 //! Adds meta partitions to a volume on request.
 
 use crate::ids::{PartitionId, VolumeId};
+use crate::master::Master;
 use crate::master::heartbeat::tell_end;
 use crate::master::partitions::{
     build_meta_partition, commit_meta_partitions, discard_meta_partitions,
 };
-use crate::master::Master;
 use crate::model::MetaPartition;
 use crate::plan::meta_partition::{last_of_volume, leader, new_end_allowed, ranges_after};
 use crate::state::Txn;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 
 /// Ends the last meta partition of a volume above its inodes and adds `count` partitions behind
 /// it. The new end and the new partitions are one commit: v3.5.3 keeps the end when a partition

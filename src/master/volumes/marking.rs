@@ -5,10 +5,10 @@
 use crate::env::Mono;
 use crate::go::Time;
 use crate::ids::VolumeId;
-use crate::master::{users, Master};
+use crate::master::{Master, users};
 use crate::model::{Volume, VolumeStatus};
-use crate::plan::volume::{counts_as_deleted, deletion_step, DeletionStep};
-use crate::wire::reply::{code, errors, ApiError};
+use crate::plan::volume::{DeletionStep, counts_as_deleted, deletion_step};
+use crate::wire::reply::{ApiError, code, errors};
 use std::collections::BTreeMap;
 
 /// When the remaining delay of each deletion was last stored, or first seen by this leader.

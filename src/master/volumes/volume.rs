@@ -9,20 +9,20 @@ use crate::master::adoption::survey::make_room;
 use crate::master::caller;
 use crate::master::ongoing::Doing;
 use crate::master::partitions::{
-    build_meta_partition, commit_meta_partitions, create_data_partitions, discard_meta_partitions,
-    CREATIONS_AT_A_TIME,
+    CREATIONS_AT_A_TIME, build_meta_partition, commit_meta_partitions, create_data_partitions,
+    discard_meta_partitions,
 };
 use crate::master::settings::UNFREEZE;
-use crate::master::{users, Master};
+use crate::master::{Master, users};
 use crate::model::MediaType;
 use crate::model::{Counter, Key, VersionList, Volume, VolumeIntent, VolumeStatus};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::meta_partition::initial_ranges;
-use crate::plan::placement::{choose_for, Demand, Selectors};
+use crate::plan::placement::{Demand, Selectors, choose_for};
 use crate::plan::zone_check;
 use crate::state::State;
-use crate::wire::reply::{code, errors, ApiError};
+use crate::wire::reply::{ApiError, code, errors};
 
 /// Rounds in which missing data partitions of a new volume are tried.
 const INITIAL_ROUNDS: usize = 3;
@@ -73,11 +73,7 @@ pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Api
         );
         let refused = wrapped(&format!("{inner} "), &e);
         // By this code the object node knows that the bucket exists.
-        if e.code == code::DUPLICATE_VOL {
-            refused.with_code(e.code)
-        } else {
-            refused
-        }
+        if e.code == code::DUPLICATE_VOL { refused.with_code(e.code) } else { refused }
     })?;
     record.id = id;
 
@@ -108,7 +104,7 @@ fn find_hosts(cluster: &Cluster<'_>, volume: &Volume) -> Result<(), ApiError> {
 }
 
 /// The media of the data partitions that a new volume gets.
-fn initial_media(volume: &Volume, state: &State) -> impl Iterator<Item = MediaType> {
+fn initial_media(volume: &Volume, state: &State) -> impl Iterator<Item = MediaType> + use<> {
     let classes = volume.effective_allowed_storage_class(state.settings.legacy_data_media_type);
     let has_data = volume.capacity > 0;
     classes.into_iter().filter(move |it| has_data && it.is_replica()).map(|it| it.media_type())

@@ -1,6 +1,6 @@
 //! Reads a data partition that never moved. Its text repeats pieces of other records, and each is parsed once.
 
-use super::{never_moved, DataPartition, ReplicaDisk};
+use super::{DataPartition, ReplicaDisk, never_moved};
 use crate::go::json;
 use crate::ids::PartitionId;
 use crate::interned::{InternedList, Parsed};

@@ -2,8 +2,8 @@
 //! earlier releases write unknown ones again.
 
 use super::{Extra, Unreadable};
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 /// A part of a record. `src/features/hooks/parts.rs` lists all of them.

@@ -4,9 +4,9 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use time::OffsetDateTime;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
-use time::OffsetDateTime;
 
 /// Renamed files are kept this long.
 const KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -107,10 +107,10 @@ impl LogFile {
     }
 
     fn write(&mut self, line: &str, now: OffsetDateTime) {
-        if self.size > self.limit {
-            if let Ok(file) = self.rotate(now) {
-                (self.file, self.size) = (file, 0);
-            }
+        if self.size > self.limit
+            && let Ok(file) = self.rotate(now)
+        {
+            (self.file, self.size) = (file, 0);
         }
         // One system call: `writeln!` would make two.
         if self.file.write_all(format!("{line}\n").as_bytes()).is_ok() {

@@ -3,7 +3,7 @@
 use crate::api::posts;
 use crate::env::Env;
 use crate::model::PartitionKind;
-use crate::nodes::{encode, new_task, NodeClient, Shared};
+use crate::nodes::{NodeClient, Shared, encode, new_task};
 use crate::wire::opcode::Opcode;
 use crate::wire::report::{
     DataNodeHeartbeatResponse, MetaNodeHeartbeatResponse, ReplicaReport, Response,

@@ -4,14 +4,14 @@
 //! capacity and the settings of a volume, nor its users.
 
 use super::census::Census;
-use super::groups::{groups, Group};
+use super::groups::{Group, groups};
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::limits::{GIB, INODE_MAX};
 use crate::model::topology::zone_or_default;
 use crate::model::volume::usual_count;
 use crate::model::{
-    key, ClusterValue, Counter, DataNode, DataPartition, MediaType, MetaNode, MetaPartition,
-    NodeSet, PartitionKind, Record, ReplicaDisk, Volume, Zone,
+    ClusterValue, Counter, DataNode, DataPartition, MediaType, MetaNode, MetaPartition, NodeSet,
+    PartitionKind, Record, ReplicaDisk, Volume, Zone, key,
 };
 use crate::offline::restore::Pairs;
 use crate::wire::peer::Peer;
@@ -67,7 +67,10 @@ impl Rebuilt {
         for (name, found) in &self.volumes {
             let Found { owner, data_partitions, meta_partitions, bytes, doubts } = found;
             let (name, owner) = (quoted(name), quoted(owner));
-            let _ = writeln!(text, "volume {name}, owner {owner}: {data_partitions} data partitions, {meta_partitions} meta partitions, {bytes} bytes");
+            let _ = writeln!(
+                text,
+                "volume {name}, owner {owner}: {data_partitions} data partitions, {meta_partitions} meta partitions, {bytes} bytes"
+            );
             doubts.iter().for_each(|doubt| _ = writeln!(text, "  {doubt}"));
         }
         text
@@ -283,7 +286,7 @@ fn gaps(mut ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
 mod tests {
     use super::*;
     use crate::ids::NodeId;
-    use crate::state::{invariants, State};
+    use crate::state::{State, invariants};
     use crate::wire::report::{DataNodeHeartbeatResponse, MetaNodeHeartbeatResponse};
 
     #[test]

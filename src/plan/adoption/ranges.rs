@@ -1,6 +1,6 @@
 //! The inode ranges of a volume's meta partitions. A wrong range could give an inode twice.
 
-use super::volumes::{root, Held};
+use super::volumes::{Held, root};
 use super::{Group, Step};
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::INODE_MAX;
@@ -92,7 +92,7 @@ pub fn of_abandoned(state: &State, held: &Held<'_>, ranges: &Ranges) -> Vec<Step
 }
 
 /// The end of each range with the start of the next.
-fn borders(ranges: &Ranges) -> impl Iterator<Item = (u64, u64)> {
+fn borders(ranges: &Ranges) -> impl Iterator<Item = (u64, u64)> + use<> {
     let mut sorted: Vec<(u64, u64)> = ranges.values().copied().collect();
     sorted.sort_unstable();
     (1..sorted.len()).map(move |at| (sorted[at - 1].1, sorted[at].0))

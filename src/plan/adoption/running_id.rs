@@ -17,7 +17,7 @@ impl Extension for RunningId {
 
 /// Nodes whose record has got another id since they started. A restart that this cluster's records have missed
 /// is not known.
-pub fn with_wrong_id<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a str> {
+pub fn with_wrong_id<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
     // Otherwise no registration renews the part, as after an export and a new import.
     let is_stored = was_restored(cluster.state);
     let differs = move |id, extra: &Extra| {

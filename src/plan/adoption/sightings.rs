@@ -2,10 +2,10 @@
 
 use crate::cluster::Cluster;
 use crate::model::{PartitionKey, PartitionKind};
-use crate::partition::{is_reported, Partition};
+use crate::partition::{Partition, is_reported};
 use crate::reports::Replica;
 use crate::strays::live_strays;
-use crate::strays::{is_visitor, Stray};
+use crate::strays::{Stray, is_visitor};
 use crate::unrecorded::{record_of, unrecorded};
 use crate::wire::peer::Peer;
 use std::collections::{BTreeMap, BTreeSet};

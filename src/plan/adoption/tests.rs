@@ -6,7 +6,7 @@ use crate::model::{DataPartition, MetaPartition, PastMove, Restored, Survey, Vol
 use crate::reports::{Change, Correction, Start};
 use crate::wire::report::{DataPartitionReport, MetaPartitionReport};
 use crate::world::choices::for_all;
-use crate::world::{data_addr, data_report, meta_addr, meta_heartbeat, meta_report, World};
+use crate::world::{World, data_addr, data_report, meta_addr, meta_heartbeat, meta_report};
 
 /// A cluster with one volume that was restored. Its data partition 1 has moved from node 3 to
 /// node 4 since, its meta partition 1 was split at inode 99, and data partition 9 is new.

@@ -1,7 +1,7 @@
 //! Volumes whose record and whose partitions do not fit. Nodes know a volume by its name alone, so
 //! only an operator can tell which one it is, and whose.
 
-use super::sightings::{reports, Sighting};
+use super::sightings::{Sighting, reports};
 use crate::cluster::Cluster;
 use crate::ids::VolumeId;
 use crate::model::volume::usual_count;

@@ -4,7 +4,7 @@
 
 use super::kept::Lowered;
 use super::layout::{Layout, Node};
-use super::part::{keys_from, Part, FIRST};
+use super::part::{FIRST, Part, keys_from};
 use super::status::{Cause, Obstacle, Progress};
 use super::{HOUR_SECS, IDLE_INTERVAL};
 use crate::changed::changes;

@@ -1,7 +1,7 @@
 //! When a whole duty starts nothing. `outages.rs` has the brakes of single nodes.
 
 use super::planner::Planner;
-use super::{Senses, DAY_SECS};
+use super::{DAY_SECS, Senses};
 use crate::cluster::Cluster;
 use crate::maintenance::quiet;
 use crate::model::{Autopilot, Brake, Duty, GroupVersion, QuietKind};
@@ -15,17 +15,25 @@ const NEW_LEADER_WAITS: Duration = Duration::from_secs(60);
 /// A brake's cause, and how it lifts.
 pub fn explain(brake: Brake) -> &'static str {
     match brake {
-        Brake::Hold => "an operator has put the autopilot on hold; to end that: cfs-master ctl autopilot hold --end",
+        Brake::Hold => {
+            "an operator has put the autopilot on hold; to end that: cfs-master ctl autopilot hold --end"
+        }
         Brake::Upgrade => "not all masters support the autopilot: upgrade them",
         Brake::Restore => "the restored metadata may be incomplete; see: cfs-master ctl adopt",
         Brake::NewLeader => "a new master leader watches the nodes for a minute first",
         Brake::Maintenance => "maintenance or a planned restart is in progress",
-        Brake::CommonCause => "several nodes have failed together, or the master leader is cut off from them",
-        Brake::SecondOpinion => "a node sends no heartbeats, but accepts connections from a master, still leads raft groups, or retries a refused registration",
+        Brake::CommonCause => {
+            "several nodes have failed together, or the master leader is cut off from them"
+        }
+        Brake::SecondOpinion => {
+            "a node sends no heartbeats, but accepts connections from a master, still leads raft groups, or retries a refused registration"
+        }
         Brake::Fuse => "the limit of nodes that are given up in 24 hours has been reached",
         Brake::HealFirst => "a node is unreachable or being healed, or was recently",
         Brake::Window => "it is outside its time window",
-        Brake::Budget => "its budget for 24 hours is spent; to raise it: cfs-master ctl autopilot set --balance-gib N",
+        Brake::Budget => {
+            "its budget for 24 hours is spent; to raise it: cfs-master ctl autopilot set --balance-gib N"
+        }
     }
 }
 

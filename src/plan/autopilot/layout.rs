@@ -5,7 +5,7 @@ use super::last_sizes::LastSizes;
 use super::part::Replica;
 use crate::broken;
 use crate::cluster::Cluster;
-use crate::eligibility::{of_disk, Chooser, Force, NewReplica, Site, OF_NODES, UNSTEADY};
+use crate::eligibility::{Chooser, Force, NewReplica, OF_NODES, Site, UNSTEADY, of_disk};
 use crate::ids::NodeSetId;
 use crate::maintenance::is_in_maintenance;
 use crate::model::{

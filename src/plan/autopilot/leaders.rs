@@ -2,11 +2,11 @@
 //!
 //! A pass counts the leaders, plans the transfers, and makes a few of them in each round.
 
+use super::LOOKS_MAX;
 use super::backlog::SCAN_INTERVAL;
 use super::layout::Layout;
-use super::part::{keys_from, Part, FIRST};
+use super::part::{FIRST, Part, keys_from};
 use super::status::{Cause, Progress, Proposal};
-use super::LOOKS_MAX;
 use crate::ids::NodeId;
 use crate::model::{Autopilot, Brake, Duty, DutyMode, PartitionKey};
 use std::collections::VecDeque;

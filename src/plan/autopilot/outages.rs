@@ -11,7 +11,7 @@ use crate::model::nodes::DEFAULT_RACK;
 use crate::model::{Autopilot, Brake, Outage, PartitionKind};
 use crate::mutants::mutant;
 use crate::names::compare;
-use crate::partition::{leader, live_hosts, members, Partition};
+use crate::partition::{Partition, leader, live_hosts, members};
 use crate::placement::machine;
 use crate::quorum::Quorum;
 use crate::racks::name_or_default;

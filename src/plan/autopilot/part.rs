@@ -12,11 +12,11 @@ use crate::model::{
     RestoreReplica, Volume,
 };
 use crate::moves::disks::has_failed;
-use crate::moves::precedence::{yields, Rank};
+use crate::moves::precedence::{Rank, yields};
 use crate::moves::room::size_of;
 use crate::mutants::mutant;
-use crate::partition::{is_lost, life_of, Partition};
-use crate::placement::{distinct, machine, ZoneRule};
+use crate::partition::{Partition, is_lost, life_of};
+use crate::placement::{ZoneRule, distinct, machine};
 use crate::quorum::Quorum;
 use crate::racks::RackLevel;
 use crate::state::State;

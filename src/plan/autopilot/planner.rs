@@ -9,7 +9,7 @@ use super::status::{Cause, Progress, Proposal};
 use super::{DAY_SECS, HOUR_SECS, LOOKS_MAX};
 use crate::cluster::Cluster;
 use crate::copies::is_inherited;
-use crate::eligibility::{NewReplica, Site, OF_REPLICAS};
+use crate::eligibility::{NewReplica, OF_REPLICAS, Site};
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::model::{
     Autopilot, Brake, Duty, DutyMode, Move, PartitionKey, PartitionKind, PendingMove, Phase,
@@ -269,7 +269,11 @@ impl<'a> Planner<'a> {
 
     /// The replicas that a copy may read: a meta partition's leader, or the first healthy host. With `any` the
     /// hosts may be reordered.
-    pub fn sources<'p>(&self, part: &'p Part<'_>, any: bool) -> impl Iterator<Item = Replica> + 'p {
+    pub fn sources<'p>(
+        &self,
+        part: &'p Part<'_>,
+        any: bool,
+    ) -> impl Iterator<Item = Replica> + use<'p> {
         let by_leader = part.key.0 == PartitionKind::Meta && part.leader().is_some();
         let is_able = if part.healthy() > 0 { Replica::is_healthy } else { Replica::is_readable };
         let able =

@@ -8,7 +8,7 @@ use super::layout::{Disk, Layout, Load, Node};
 use super::leaders::Pass;
 use super::planner::Planner;
 use super::status::{Progress, Proposal, Spread};
-use super::{record_of, Pilot, LOOKS_MAX, MOVING};
+use super::{LOOKS_MAX, MOVING, Pilot, record_of};
 use crate::cluster::Cluster;
 use crate::eligibility::Site;
 use crate::ids::NodeSetId;

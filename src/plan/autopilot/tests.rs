@@ -11,7 +11,7 @@ use crate::model::{
 use crate::reports::Reports;
 use crate::wire::report::{DiskStat, MetaPartitionReport};
 use crate::world::{
-    data_addr, data_heartbeat, data_report, meta_addr, meta_heartbeat, meta_report, World,
+    World, data_addr, data_heartbeat, data_report, meta_addr, meta_heartbeat, meta_report,
 };
 use std::collections::BTreeSet;
 
@@ -293,7 +293,7 @@ fn a_lost_replica_is_noticed_whatever_its_node_reported_before() {
             lab.unreported.clone_from(&before);
             assert_eq!(lab.run(1), []);
             lab.unreported = vec![9];
-            let healed = Vec::from_iter(lab.run(15).into_iter().map(|it| it.key.1 .0));
+            let healed = Vec::from_iter(lab.run(15).into_iter().map(|it| it.key.1.0));
             assert_eq!(healed, [9], "{before:?}, {has_stray}");
         }
     }

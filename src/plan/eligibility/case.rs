@@ -10,10 +10,10 @@ use crate::model::{
     DataNode, DataPartition, Duty, MediaType, MetaNode, MetaPartition, PartitionKind, Volume,
 };
 use crate::moves::meta::size::MetaSizes;
-use crate::moves::room::{size_of, Incoming};
-use crate::partition::{is_lost, leader, life, Partition};
+use crate::moves::room::{Incoming, size_of};
+use crate::partition::{Partition, is_lost, leader, life};
 use crate::placement::ZoneMap;
-use crate::racks::{name_or_default, Rack, RackLevel};
+use crate::racks::{Rack, RackLevel, name_or_default};
 use crate::reports::{DataNodeReport, MetaNodeReport};
 
 /// A storage node, and where it stands.

@@ -1,6 +1,6 @@
 //! Applies the rules to one node.
 
-use super::{Chooser, NewReplica, Site, OF_NODES, OF_REPLICAS};
+use super::{Chooser, NewReplica, OF_NODES, OF_REPLICAS, Site};
 use crate::cluster::Cluster;
 use crate::wire::reply::ApiError;
 

@@ -1,8 +1,8 @@
 use super::*;
 use crate::model::{Leftover, MetaNode, Volume};
 use crate::moves::meta::target;
-use crate::placement::{choose, Demand, Selectors};
-use crate::world::{data_addr, meta_addr, random, World};
+use crate::placement::{Demand, Selectors, choose};
+use crate::world::{World, data_addr, meta_addr, random};
 
 #[test]
 fn only_a_repair_leaves_the_zone_of_its_volume() {

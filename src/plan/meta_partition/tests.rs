@@ -236,7 +236,9 @@ fn splits_are_refused_where_v3_5_3_refuses_them() {
     let far = INODE_MAX - STEP + 1;
     assert_eq!(
         &*refused(&world, &volume, 3, far).msg,
-        format!("action[updateInodeIDRange] vol[vol1] partitionID[3] nextStart[{far}] to prevent overflow ,not update end")
+        format!(
+            "action[updateInodeIDRange] vol[vol1] partitionID[3] nextStart[{far}] to prevent overflow ,not update end"
+        )
     );
     assert!(refused(&world, &volume, 1, 100).msg.contains("not the last"));
     world.rules.frozen = true;

@@ -1,14 +1,14 @@
 //! Whether a data partition may lose or gain a replica.
 
-use super::precedence::Displaced;
 use super::BACK_WITHIN;
+use super::precedence::Displaced;
 use crate::backups::RestoredAt;
 use crate::broken::is_broken;
 use crate::capability::may_copy;
 use crate::cluster::Cluster;
 use crate::copies::is_complete;
 use crate::data_partition::{leader, life, live_hosts};
-use crate::eligibility::{Chooser, NewReplica, Site, LEFTOVER, MEDIUM, MIXED_RELEASES, RELEASE};
+use crate::eligibility::{Chooser, LEFTOVER, MEDIUM, MIXED_RELEASES, NewReplica, RELEASE, Site};
 use crate::fence::{self, Fence};
 use crate::ids::PartitionId;
 use crate::life::Life;
@@ -19,11 +19,11 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 pub use crate::partition::has_unheard_hosts;
-use crate::partition::{count_hosts, counts_since, members, spread, Partition};
+use crate::partition::{Partition, count_hosts, counts_since, members, spread};
 use crate::quorum::Quorum;
 use crate::state::State;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{errors, no_node, ApiError};
+use crate::wire::reply::{ApiError, errors, no_node};
 use std::time::Duration;
 
 /// A recovering partition loses no replica while the used sizes of live ones differ by this, bytes.
@@ -404,13 +404,8 @@ pub fn may_be_replaced(
     addr: &str,
     retrying: bool,
 ) -> Result<(), ApiError> {
-    may_lose(cluster, dp, addr, retrying).or_else(|why| {
-        if why == errors::HAS_ONE_MISSING_REPLICA {
-            Ok(())
-        } else {
-            Err(why)
-        }
-    })
+    may_lose(cluster, dp, addr, retrying)
+        .or_else(|why| if why == errors::HAS_ONE_MISSING_REPLICA { Ok(()) } else { Err(why) })
 }
 
 /// Does the raft group keep its majority while a new member is silent, as each is at first? The group
@@ -447,7 +442,9 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
     }
     if dp.hosts.len() > usize::from(dp.replica_num) {
         let hosts = dp.hosts.join(" ");
-        return Err(ApiError::internal(format!("action[addDataReplica] [{id}] already has hosts [{hosts}], one more than its replica count")));
+        return Err(ApiError::internal(format!(
+            "action[addDataReplica] [{id}] already has hosts [{hosts}], one more than its replica count"
+        )));
     }
     may_copy(cluster, dp, "")?;
     if keeps_majority(cluster, dp) == Some(false) {
@@ -469,7 +466,7 @@ mod tests {
     use super::*;
     use crate::model::{FailedAttempt, Scrub};
     use crate::wire::report::DataPartitionReport;
-    use crate::world::{data_addr, data_report, World};
+    use crate::world::{World, data_addr, data_report};
 
     /// A partition on nodes 1 to 3, of which the first leads. Each says that these are the members.
     fn told(members: [&[u64]; 3]) -> (World, DataPartition) {

@@ -1,6 +1,6 @@
 //! The attempts of a move: when the next one starts, and when none follows. [`Move::failures`] counts them.
 
-use super::{advance, FAILURES_MAX, ROLLBACKS_MAX};
+use super::{FAILURES_MAX, ROLLBACKS_MAX, advance};
 use crate::model::record::Extension;
 use crate::model::{Move, PartitionKind, Phase};
 use crate::wire::peer::Peer;

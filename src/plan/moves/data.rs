@@ -9,15 +9,15 @@ mod records;
 
 use super::attempts::{self, Paused};
 use super::gate::{self, Basis, Refusal};
-use super::movable::{is_relieved, Effect, Movable, MoveOf, Stamp};
+use super::movable::{Effect, Movable, MoveOf, Stamp, is_relieved};
 use super::origin::Origin;
 use super::precedence::is_automatic;
 use super::{
-    allowed, finish, wait, wait_to_remove, wait_until, Action, AfterAnswer, Answer, Ask,
-    MoveChange, Reached,
+    Action, AfterAnswer, Answer, Ask, MoveChange, Reached, allowed, finish, wait, wait_to_remove,
+    wait_until,
 };
 use super::{
-    BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTIONS_MAX, ELECTION_INTERVAL, JOIN_TRIES,
+    BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTION_INTERVAL, ELECTIONS_MAX, JOIN_TRIES,
     LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
 };
 use crate::autopilot::Cause;
@@ -180,26 +180,27 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     let is_up = |addr: &str| cluster.heard_data_node(addr).1.is_active();
     let is_wanted =
         |addr: &&String| (**addr == mv.to.addr || mv.transfer.skips_priming) && is_up(addr);
-    if let Some(addr) = left.find(is_wanted) {
-        if (mv.failures > 0 || mv.transfer.skips_priming) && view.lasted() < LATE_MAX + BACK_WITHIN
-        {
-            return wait(Reason::LeftoverOn { node: addr.clone() });
-        }
+    if let Some(addr) = left.find(is_wanted)
+        && (mv.failures > 0 || mv.transfer.skips_priming)
+        && view.lasted() < LATE_MAX + BACK_WITHIN
+    {
+        return wait(Reason::LeftoverOn { node: addr.clone() });
     }
     if !from_is_gone && allowed::may_come_back(cluster, dp, &mv.from) && !mv.raft_force {
         return wait(Reason::SourceDown { from: mv.from.clone() });
     }
-    if !mv.raft_force && !from_is_gone {
-        if let Err(why) = allowed::may_be_replaced(cluster, dp, &mv.from, mv.failures > 0) {
-            let due = failed_at.map_or(mv.asked, |at| at + between);
-            let waits = secs_left(due, PATIENCE_SECS, cluster.wall_secs) > 0
-                || dp.hosts.iter().any(|host| allowed::may_come_back(cluster, dp, host))
-                || gate::may_be_expelled(cluster, mv);
-            return match waits {
-                true => wait_to_remove(&mv.from, &why),
-                false => Action::Change(failed(view, why)),
-            };
-        }
+    if !mv.raft_force
+        && !from_is_gone
+        && let Err(why) = allowed::may_be_replaced(cluster, dp, &mv.from, mv.failures > 0)
+    {
+        let due = failed_at.map_or(mv.asked, |at| at + between);
+        let waits = secs_left(due, PATIENCE_SECS, cluster.wall_secs) > 0
+            || dp.hosts.iter().any(|host| allowed::may_come_back(cluster, dp, host))
+            || gate::may_be_expelled(cluster, mv);
+        return match waits {
+            true => wait_to_remove(&mv.from, &why),
+            false => Action::Change(failed(view, why)),
+        };
     }
     Action::Begin
 }
@@ -247,11 +248,7 @@ fn withdrawn(view: &View<'_>, dp: &DataPartition) -> Option<Action> {
 /// Seconds left of a pause. 0 if it begins so far ahead that the wall clock must have jumped.
 fn secs_left(began: i64, pause: i64, wall_secs: i64) -> i64 {
     let left = began.saturating_add(pause).saturating_sub(wall_secs);
-    if left > 2 * pause {
-        0
-    } else {
-        left.max(0)
-    }
+    if left > 2 * pause { 0 } else { left.max(0) }
 }
 
 fn joining(view: &View<'_>, dp: &DataPartition) -> Action {

@@ -3,7 +3,7 @@
 //! Invariant: progress is counted from the partitions' records, never kept.
 
 use super::attempts::Paused;
-use super::precedence::{is_stalled, Displaced};
+use super::precedence::{Displaced, is_stalled};
 use crate::ids::PartitionId;
 use crate::liveness::Liveness;
 use crate::model::{

@@ -12,8 +12,8 @@ pub mod node;
 #[cfg(test)]
 mod tests;
 
-use super::precedence::Rank;
 use super::UPGRADE_FIRST;
+use super::precedence::Rank;
 use crate::autopilot::{Drains, Refusal};
 use crate::cluster::Cluster;
 use crate::eligibility::{Chooser, NewReplica};
@@ -24,7 +24,7 @@ use crate::model::{
 };
 use crate::state::State;
 use crate::volume::may_be_removed;
-use crate::wire::reply::{errors, no_node, ApiError};
+use crate::wire::reply::{ApiError, errors, no_node};
 use std::sync::Arc;
 
 /// Why a drain cannot start or pause. Its `ApiError` has the text of v3.5.3.
@@ -68,9 +68,7 @@ impl From<DrainError> for ApiError {
         };
         ApiError::internal(match error {
             DrainError::NoSuchNode => return errors::DATA_NODE_NOT_EXISTS,
-            DrainError::UnknownAddress(addr) => {
-                no_node("data", &addr)
-            }
+            DrainError::UnknownAddress(addr) => no_node("data", &addr),
             DrainError::UpgradeFirst => UPGRADE_FIRST.to_owned(),
             DrainError::NodeMediaDiffer { source, target } => media("targetNode", source, target),
             DrainError::DiskMediaDiffer { source, target } => media("dstNode", source, target),

@@ -4,7 +4,7 @@
 //! has no move: its fields stay, and drains count it by them.
 
 use super::attempts::Paused;
-use super::movable::{is_relieved, Stamp};
+use super::movable::{Stamp, is_relieved};
 use super::origin::Origin;
 use super::precedence::ADOPTED;
 use super::{MoveChange, ROLLBACKS_MAX};

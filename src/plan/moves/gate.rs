@@ -5,11 +5,11 @@
 //! * One that cannot be read leaves unless findings, sizes or restarts say that it may have more than they.
 //! * An operator's force replaces that evidence, but never removes the last healthy replica.
 
+use super::Ask;
 use super::allowed::{healthy_replica_is_left, is_healthy, is_outside_group};
 use super::movable::{has_old_replica, is_relieved};
-use super::precedence::{is_automatic, ADOPTED};
-use super::Ask;
-use crate::autopilot::{record_of, LastSizes};
+use super::precedence::{ADOPTED, is_automatic};
+use crate::autopilot::{LastSizes, record_of};
 use crate::backups::{Retention, Undoable};
 use crate::cluster::Cluster;
 use crate::copies::{holds_only_right_version, may_hold_only_version};
@@ -18,9 +18,9 @@ use crate::life::Life;
 use crate::model::record::Extension;
 use crate::model::{DataPartition, Duty, Leftover, Move, Phase, Task};
 use crate::mutants::mutant;
-use crate::origins::{is_pair_with_copy, was_single, Origins};
+use crate::origins::{Origins, is_pair_with_copy, was_single};
 use crate::overdue::Overdue;
-use crate::partition::{leader, life, Partition};
+use crate::partition::{Partition, leader, life};
 use crate::state::State;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;

@@ -5,7 +5,7 @@
 //! way when the leftover is settled would delete the replica of a node that is a host again.
 
 use super::allowed::REPORTED_WITHIN_SECS;
-use super::{Wait, LATE_MAX};
+use super::{LATE_MAX, Wait};
 use crate::ids::Term;
 use crate::model::{Leftover, Move, PartitionKind, Phase};
 use crate::waits::Reason;
@@ -120,7 +120,7 @@ pub fn step(
         _ if at.registered => {}
         Some(true) if may_be_listed => {}
         None if may_be_listed && at.now < reported_by => {
-            return Err((Reason::MembersUnknown, Some(reported_by)))
+            return Err((Reason::MembersUnknown, Some(reported_by)));
         }
         // A late removal goes by address, so it would expel the node if that joined again.
         _ if may_be_listed && at.now < over => return Err((Reason::LatePacket, Some(over))),

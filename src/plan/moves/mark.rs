@@ -4,7 +4,7 @@ use super::attempts::Paused;
 use super::fields;
 use super::movable::Stamp;
 use super::origin::Origin;
-use crate::capability::{may_copy, MOVES};
+use crate::capability::{MOVES, may_copy};
 use crate::cluster::Cluster;
 use crate::data_partition::lost_its_leader;
 use crate::ids::NodeSetId;
@@ -16,7 +16,7 @@ use crate::partition::Partition;
 use crate::placement::zone_media;
 use crate::reports::Reports;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{no_node, ApiError};
+use crate::wire::reply::{ApiError, no_node};
 
 /// v3.5.3 tells these refusals apart by their texts.
 const PERFORMING: &str = "one replica is performing decommission";

@@ -15,21 +15,21 @@ pub mod target;
 #[cfg(test)]
 mod tests;
 
-use super::movable::{is_relieved, leftover, Effect, Movable, MoveOf, Stamp};
+use super::movable::{Effect, Movable, MoveOf, Stamp, is_relieved, leftover};
 use super::{
-    advance, attempts, finish, source, wait, wait_to_remove, wait_until, Action, AfterAnswer,
-    Answer, Ask, MoveChange,
+    Action, AfterAnswer, Answer, Ask, MoveChange, advance, attempts, finish, source, wait,
+    wait_to_remove, wait_until,
 };
 use super::{BACK_WITHIN, JOIN_TRIES, LATE_MAX, RETRY_LACKING_AFTER};
 use crate::capability::may_copy;
 use crate::life::Life;
 use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
-use crate::partition::{life, Partition};
+use crate::partition::{Partition, life};
 use crate::quorum::Quorum;
 use crate::volume::may_be_removed;
 use crate::waits::Reason;
 
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::time::Duration;
 
 /// Attempts on the requested node. After that any will do, because the partition lacks a replica.
@@ -78,7 +78,7 @@ impl Movable for MetaPartition {
                 MoveChange::Retract { why, doubtful: false }
             }
             (Ask::Lead { .. }, Answer::Done(_)) => {
-                return AfterAnswer::Again(ApiError::internal("leadership transfer requested"))
+                return AfterAnswer::Again(ApiError::internal("leadership transfer requested"));
             }
             (ask, answer) => return view.after_usual_answer(ask, answer),
         })
@@ -356,10 +356,10 @@ fn retracting(view: &View<'_>, mp: &MetaPartition) -> Action {
     if let Some(wait) = view.not_yet() {
         return wait;
     }
-    if mp.has_host(&mv.to.addr) {
-        if let Err(why) = allowed::majority_is_left(cluster, mp, &mv.to.addr) {
-            return wait_to_remove(&mv.to.addr, &why);
-        }
+    if mp.has_host(&mv.to.addr)
+        && let Err(why) = allowed::majority_is_left(cluster, mp, &mv.to.addr)
+    {
+        return wait_to_remove(&mv.to.addr, &why);
     }
     let is_member = is_member(view, mp);
     if view.keeps_target() && is_member == Some(true) {

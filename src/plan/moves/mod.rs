@@ -58,7 +58,7 @@ use std::time::Duration;
 
 #[allow(deprecated)]
 pub use released::{
-    Next, Wait, JOINED_AFTER, JOINS_FIRST_BYTES_MAX, SOURCE_BACK_WITHIN, SOURCE_SILENT_MAX,
+    JOINED_AFTER, JOINS_FIRST_BYTES_MAX, Next, SOURCE_BACK_WITHIN, SOURCE_SILENT_MAX, Wait,
 };
 
 /// What a move does next.

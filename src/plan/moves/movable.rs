@@ -2,8 +2,8 @@
 
 use super::gate::may_be_expelled;
 use super::{
-    finish, wait, Action, AfterAnswer, Answer, Ask, Memory, MoveChange, Next, Reached,
-    IN_DOUBT_FOR, LATE_MAX,
+    Action, AfterAnswer, Answer, Ask, IN_DOUBT_FOR, LATE_MAX, Memory, MoveChange, Next, Reached,
+    finish, wait,
 };
 use crate::capability::members;
 use crate::cluster::Cluster;
@@ -13,7 +13,7 @@ use crate::model::{
     Ending, Evidence, FailedAttempt, Leftover, Move, PartitionKind, Phase, StepTaken, Task,
 };
 use crate::mutants::mutant;
-use crate::partition::{has_unheard_hosts, leader, life, Partition};
+use crate::partition::{Partition, has_unheard_hosts, leader, life};
 use crate::quorum::Quorum;
 use crate::reports::Replica;
 use crate::waits::Reason;
@@ -261,7 +261,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
             // The node may still delete it: the fault says so.
             (Ask::Delete { .. }, Answer::Unknown(why)) => finish(Some(why), false),
             (Ask::RemoveMember { .. } | Ask::Forget { .. }, Answer::Unknown(why)) => {
-                return AfterAnswer::InDoubt(why)
+                return AfterAnswer::InDoubt(why);
             }
             (_, Answer::No(why) | Answer::Unknown(why)) => return AfterAnswer::Again(why),
             (_, Answer::Done(_) | Answer::Reached(_)) => {

@@ -63,11 +63,7 @@ impl Rank {
                 && life(cluster, &**dp, &mv.from) == Life::Live
                 && !Displaced::chain(mv).any(|it| it.mv.from == *from)
         });
-        if heals {
-            Self::Heal
-        } else {
-            Self::Operator
-        }
+        if heals { Self::Heal } else { Self::Operator }
     }
 }
 
@@ -137,7 +133,7 @@ impl Displaced {
     }
 
     /// All moves that wait behind this one.
-    pub(crate) fn chain(mv: &Move) -> impl Iterator<Item = Self> {
+    pub(crate) fn chain(mv: &Move) -> impl Iterator<Item = Self> + use<> {
         std::iter::successors(Self::behind(mv), |it| Self::behind(&it.mv))
     }
 
@@ -219,7 +215,7 @@ pub fn waits_behind(first: &Move) -> Reason {
 mod tests {
     use super::*;
     use crate::model::StepTaken;
-    use crate::world::{data_addr, data_report, World};
+    use crate::world::{World, data_addr, data_report};
 
     #[test]
     fn a_displaced_move_without_its_old_replica_is_queued_again_after_a_cancellation() {

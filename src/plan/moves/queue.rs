@@ -5,28 +5,28 @@
 use super::attempts::{self, Paused};
 use super::origin::Origin;
 use super::precedence::{is_automatic, is_stalled};
-use super::room::{may_be_reserved, size_of, Incoming};
+use super::room::{Incoming, may_be_reserved, size_of};
 use super::settling::has_copied;
-use super::{allowed, drain, mark, MoveChange, BACK_WITHIN, LATE_MAX};
+use super::{BACK_WITHIN, LATE_MAX, MoveChange, allowed, drain, mark};
 use crate::autopilot::{Cause, Drains, Refusal};
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
 use crate::local_clients;
 use crate::model::{DataPartition, DecommissionType, Ending, Move, PartitionKind, Phase, Task};
-use crate::writes::{leaves_half, Budgets};
+use crate::writes::{Budgets, leaves_half};
 
 use crate::eligibility::{Chooser, NewReplica, Site};
 use crate::overdue::Overdue;
 use crate::partition::live_hosts;
-use crate::placement::{self, data_target_for, Random, Selectors};
+use crate::placement::{self, Random, Selectors, data_target_for};
 use crate::state::State;
 use crate::usable::data_node_writable;
 use crate::waits::Reason;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{errors, no_node, ApiError, Lack};
+use crate::wire::reply::{ApiError, Lack, errors, no_node};
 use std::collections::BTreeMap;
 
-pub use super::released::{start, Start};
+pub use super::released::{Start, start};
 
 /// Concurrent moves into a node set. The autopilot has its own budgets, and obeys only another value.
 pub const SET_LIMIT_DEFAULT: usize = 10;
@@ -213,7 +213,7 @@ pub fn admit(
                 && !is_in_zone(&to)
                 && frees_a_node_soon(cluster, dp, is_in_zone) =>
         {
-            return Err(Reason::LeftoverInZone)
+            return Err(Reason::LeftoverInZone);
         }
         Ok(to) => to,
         // Those on their way may go to other disks, or be given up.
@@ -229,19 +229,19 @@ pub fn admit(
                 )
                 .is_ok() =>
         {
-            return Err(Reason::NoTarget { why: why.to_string() })
+            return Err(Reason::NoTarget { why: why.to_string() });
         }
         Err(why) if !why.lacks(Lack::SpareNode) && may_be_reserved(cluster, dp, named) => {
-            return Err(Reason::Reserved { why: why.to_string() })
+            return Err(Reason::Reserved { why: why.to_string() });
         }
         // Nodes report to a new leader within seconds, but the next attempt is minutes away.
         Err(_) if cluster.reports.presumes(cluster.now) => return Err(Reason::NewMasterLeader),
         Err(why) if !mv.to_given && frees_a_node_soon(cluster, dp, |_| true) => {
-            return Err(Reason::Leftover { why: why.to_string() })
+            return Err(Reason::Leftover { why: why.to_string() });
         }
         // A drain outlasts a lack of room. One failed attempt has told operators, and has freed its slots.
         Err(why) if is_planned && mv.failures > 0 && why.lacks(Lack::DiskSpace) => {
-            return Err(Reason::NoTarget { why: why.to_string() })
+            return Err(Reason::NoTarget { why: why.to_string() });
         }
         Err(why) if (attempts::is_last(mv) || why.lacks(Lack::SpareNode)) && may_end => {
             return fail("acquireNsDecommissionToken", why.to_string());
@@ -362,9 +362,13 @@ fn given(
     let (report, liveness) = cluster.heard_data_node(to);
     if !data_node_writable(node, report, liveness) {
         return Err(ApiError::internal(format!(
-        "new datanode {to} is not writable AvailableSpace({}) isActive({}) RdOnly({}) Total({}) Used({})",
-        report.available, liveness.is_active(), node.rd_only, report.total, report.used
-    )));
+            "new datanode {to} is not writable AvailableSpace({}) isActive({}) RdOnly({}) Total({}) Used({})",
+            report.available,
+            liveness.is_active(),
+            node.rd_only,
+            report.total,
+            report.used
+        )));
     }
     let mut replica =
         NewReplica::data(cluster, Chooser::Request, dp, &mv.from).beside(cluster, incoming);

@@ -1,7 +1,7 @@
 //! Released items that the product no longer decides with, and their conversions.
 
 use super::queue::{self, Loads};
-use super::{Action, Ask, MoveChange, MoveView, BACK_WITHIN};
+use super::{Action, Ask, BACK_WITHIN, MoveChange, MoveView};
 use crate::autopilot::{Cause, Drains};
 use crate::cluster::Cluster;
 use crate::model::{DataPartition, Move};

@@ -125,7 +125,7 @@ mod tests {
     use crate::model::{Move, ReplicaDisk};
     use crate::wire::peer::Peer;
     use crate::wire::report::DataPartitionReport;
-    use crate::world::{data_addr, data_report, World};
+    use crate::world::{World, data_addr, data_report};
 
     /// A partition of three replicas in a cluster of five nodes; what the record and the leader say
     /// is up to the test.

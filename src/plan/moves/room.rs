@@ -2,7 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::copies::ended_within;
-use crate::eligibility::{of_disk, Force};
+use crate::eligibility::{Force, of_disk};
 use crate::ids::PartitionId;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, Move, PartitionKind, Phase};
@@ -138,7 +138,7 @@ mod tests {
     use super::*;
     use crate::model::StepTaken;
     use crate::wire::report::DiskStat;
-    use crate::world::{data_addr, data_heartbeat, World};
+    use crate::world::{World, data_addr, data_heartbeat};
 
     const GIB: u64 = 1 << 30;
 

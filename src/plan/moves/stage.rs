@@ -2,8 +2,8 @@
 //! both kinds. Answers are lost, late, refused or not recorded at every step.
 
 use super::leftover::{self, Known};
-use super::movable::{apply_change, Effect, Movable, MoveOf, Stamp};
-use super::{AfterAnswer, Answer, Ask, Memory, MoveChange, Next, Reached, LATE_MAX};
+use super::movable::{Effect, Movable, MoveOf, Stamp, apply_change};
+use super::{AfterAnswer, Answer, Ask, LATE_MAX, Memory, MoveChange, Next, Reached};
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, PartitionId, Term};
 use crate::life::Life;

@@ -2,7 +2,7 @@
 //! Method: the stage of `stage.rs`.
 
 use super::allowed::{expelled_by, is_member};
-use super::stage::{assert_step, done, events, flawed, no, unknown, Event, Stage, Staged, ID};
+use super::stage::{Event, ID, Stage, Staged, assert_step, done, events, flawed, no, unknown};
 use super::{Answer, Ask, MoveChange, Next, PATIENCE_SECS};
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, VolumeId};
@@ -13,7 +13,7 @@ use crate::model::{
 use crate::partition::Partition;
 use crate::wire::peer::Peer;
 use crate::wire::report::DataPartitionReport;
-use crate::world::{data_addr, data_report, World};
+use crate::world::{World, data_addr, data_report};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::time::Duration;

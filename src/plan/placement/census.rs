@@ -11,7 +11,7 @@ use crate::model::{MediaType, PartitionKind, Zone};
 use crate::racks::{Rack, RackLevel};
 use crate::reports::sum;
 
-use crate::eligibility::{Facts, Force, NewReplica, Overrides, Site, DRAINING};
+use crate::eligibility::{DRAINING, Facts, Force, NewReplica, Overrides, Site};
 use crate::wire::peer::Peer;
 
 /// The nodes of one kind at one moment.
@@ -123,11 +123,7 @@ impl<'a> Census<'a> {
     /// Bytes left in the zone; a node that is not alive counts as full.
     pub fn space_left(&self, zone: &str) -> u64 {
         let left = |n: &Counted<'_>| {
-            if n.liveness.is_active() {
-                n.node.total.saturating_sub(n.node.used)
-            } else {
-                0
-            }
+            if n.liveness.is_active() { n.node.total.saturating_sub(n.node.used) } else { 0 }
         };
         sum(self.zone_nodes(zone).iter().map(left))
     }

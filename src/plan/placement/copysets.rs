@@ -75,7 +75,7 @@ fn copysets(count: usize, first: usize, n: usize) -> Vec<Vec<usize>> {
 #[cfg(test)]
 mod tests {
     use crate::ids::NodeId;
-    use crate::placement::node_selector::{select, Fit, Node, NodeMemory, NodeSelector};
+    use crate::placement::node_selector::{Fit, Node, NodeMemory, NodeSelector, select};
     use std::collections::BTreeSet;
 
     const TIB: u64 = 1 << 40;

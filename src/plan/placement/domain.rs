@@ -74,7 +74,7 @@ pub(super) fn share_a_group(cluster: &Cluster<'_>, sets: [NodeSetId; 2]) -> bool
 pub fn groups<'a>(
     cluster: &Cluster<'a>,
     domain: u64,
-) -> impl Iterator<Item = &'a Arc<NodeSetGroup>> {
+) -> impl Iterator<Item = &'a Arc<NodeSetGroup>> + use<'a> {
     cluster.state.node_set_groups.values().filter(move |group| group.domain_id == domain)
 }
 
@@ -186,10 +186,9 @@ fn status_of(census: &Census<'_>, group: &NodeSetGroup) -> GroupStatus {
     let data_works = |set: &NodeSetId| {
         let nodes = of(PartitionKind::Data).set_nodes(*set);
         let total = sum(nodes.iter().map(|n| n.node.total));
-        let used =
-            sum(nodes
-                .iter()
-                .map(|n| if n.node.fit == Fit::No { n.node.total } else { n.node.used }));
+        let used = sum(nodes
+            .iter()
+            .map(|n| if n.node.fit == Fit::No { n.node.total } else { n.node.used }));
         nodes.iter().any(|n| n.node.fit == Fit::Presumed)
             || (total > 0 && (used as f64 / total as f64) < ratio)
     };

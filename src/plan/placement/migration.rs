@@ -3,15 +3,15 @@
 //!
 //! Only a repair may break its volume's zone rule, or the strong rack rule, as a last resort.
 
+use super::ZoneMap;
 use super::census::Census;
 use super::domain;
 use super::node_selector::Random;
 use super::selectors::Selectors;
 use super::zones::{self, Avoid, Wanted};
-use super::ZoneMap;
 use crate::cluster::Cluster;
 use crate::eligibility::{
-    Chooser, Force, NewReplica, Overrides, Rule, Site, HOST, NODE_SET, RACK, ROOM, ZONE,
+    Chooser, Force, HOST, NODE_SET, NewReplica, Overrides, RACK, ROOM, Rule, Site, ZONE,
 };
 use crate::ids::NodeSetId;
 use crate::model::{DataNode, DataPartition, MetaPartition, Volume};
@@ -20,7 +20,7 @@ use crate::partition::Partition;
 use crate::racks::RackLevel;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Lack;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::{data_partition, meta_partition};
 
 /// The error of a move that no retry helps.

@@ -21,11 +21,11 @@ mod tests;
 
 pub use crate::wire::peer::machine;
 pub use census::zone_media;
-pub use migration::{data_target, meta_target, Move, NO_SPARE_NODE};
+pub use migration::{Move, NO_SPARE_NODE, data_target, meta_target};
 pub(crate) use migration::{data_target_for, meta_target_for};
-#[doc(hidden)]
-pub use node_selector::{select, Node, NodeMemory};
 pub use node_selector::{Fit, NodeSelector, Random};
+#[doc(hidden)]
+pub use node_selector::{Node, NodeMemory, select};
 pub use node_set_selector::NodeSetSelector;
 pub use selectors::Selectors;
 pub(crate) use zone_rule::distinct;
@@ -34,7 +34,7 @@ pub use zones::Avoid;
 pub(crate) use zones::{excluded_zones, names, zone_exists};
 
 use crate::cluster::Cluster;
-use crate::eligibility::{NewReplica, Site, OF_REPLICAS};
+use crate::eligibility::{NewReplica, OF_REPLICAS, Site};
 use crate::model::{MediaType, PartitionKind, Volume};
 use crate::racks::RackLevel;
 use crate::wire::peer::Peer;
@@ -247,5 +247,7 @@ pub fn refuse_same_machine(hosts: &[String]) -> Result<(), ApiError> {
 
 pub(crate) fn same_machine(addr: &str) -> ApiError {
     let ip = machine(addr);
-    ApiError::internal(format!("Don't allow multiple replicas on same machine while create dp/mp. Multiple replicas locate on [{ip}] "))
+    ApiError::internal(format!(
+        "Don't allow multiple replicas on same machine while create dp/mp. Multiple replicas locate on [{ip}] "
+    ))
 }

@@ -122,12 +122,19 @@ pub fn select(
 fn refusal(selector: NodeSelector, n: usize, found: usize) -> ApiError {
     ApiError::internal(match selector {
         NodeSelector::CarryWeight => {
-            format!("action[CarryWeight NodeSelector-Select] no enough writable hosts,replicaNum: {n} MatchNodeCount:{found}")
+            format!(
+                "action[CarryWeight NodeSelector-Select] no enough writable hosts,replicaNum: {n} MatchNodeCount:{found}"
+            )
         }
         NodeSelector::AvailableSpaceFirst => {
-            format!("action[AvailableSpaceFirstNodeSelector-Select] no enough hosts,replicaNum:{n}  MatchNodeCount:{found}  ")
+            format!(
+                "action[AvailableSpaceFirstNodeSelector-Select] no enough hosts,replicaNum:{n}  MatchNodeCount:{found}  "
+            )
         }
-        other => format!("action[{}NodeSelector-Select] no enough writable hosts,replicaNum:{n}  MatchNodeCount:{found}  ", other.name()),
+        other => format!(
+            "action[{}NodeSelector-Select] no enough writable hosts,replicaNum:{n}  MatchNodeCount:{found}  ",
+            other.name()
+        ),
     })
 }
 
@@ -153,11 +160,7 @@ fn pick(
 
 /// `part / whole`; 1 if no sizes are known.
 pub(super) fn share(part: u64, whole: u64) -> f64 {
-    if whole == 0 {
-        1.0
-    } else {
-        part as f64 / whole as f64
-    }
+    if whole == 0 { 1.0 } else { part as f64 / whole as f64 }
 }
 
 fn by_carry(
@@ -222,11 +225,7 @@ pub(super) fn nth_least(
     n: usize,
 ) -> f64 {
     let one = |(carry, growth): (f64, f64)| {
-        if growth > 0.0 {
-            rounds(carry, growth).max(1.0)
-        } else {
-            f64::INFINITY
-        }
+        if growth > 0.0 { rounds(carry, growth).max(1.0) } else { f64::INFINITY }
     };
     let mut all: Vec<f64> = weights.map(one).collect();
     all.sort_by(f64::total_cmp);
@@ -271,11 +270,7 @@ fn in_turn(all: &[Node<'_>], candidates: &[Node<'_>], n: usize, index: &mut usiz
 /// Length of the straw of something with `available` GiB. The longest wins.
 pub(super) fn straw(available_gib: f64, random: &mut Random<'_>) -> f64 {
     let drawn = (random() % 65_536) as f64 / 65_536.0;
-    if available_gib > 0.0 {
-        drawn.ln() / available_gib
-    } else {
-        f64::NEG_INFINITY
-    }
+    if available_gib > 0.0 { drawn.ln() / available_gib } else { f64::NEG_INFINITY }
 }
 
 /// The holder of the longest straw; among equals the first.

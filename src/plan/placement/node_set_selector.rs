@@ -1,6 +1,6 @@
 //! Choosing one node set of a zone.
 
-use super::node_selector::{longest, nth_least, share, straw, Random, CARRY_MAX};
+use super::node_selector::{CARRY_MAX, Random, longest, nth_least, share, straw};
 use crate::ids::NodeSetId;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -117,10 +117,9 @@ fn by_carry(sets: &[Set], carry: &mut BTreeMap<NodeSetId, f64>) -> Option<NodeSe
             carry.insert(set.id, grown.min(CARRY_MAX));
         }
     }
-    let best =
-        usable
-            .into_iter()
-            .reduce(|best, set| if carry[&set.id] > carry[&best.id] { set } else { best })?;
+    let best = usable
+        .into_iter()
+        .reduce(|best, set| if carry[&set.id] > carry[&best.id] { set } else { best })?;
     carry.entry(best.id).and_modify(|c| *c -= 1.0);
     Some(best.id)
 }

@@ -76,7 +76,10 @@ fn too_few_nodes_are_refused_with_the_text_of_the_selector() {
         refused(NodeSelector::RoundRobin),
         "action[RoundRobinNodeSelector-Select] no enough writable hosts,replicaNum:2  MatchNodeCount:1  "
     );
-    assert_eq!(refused(NodeSelector::Straw), "action[StrawNodeSelector-Select] no enough writable hosts,replicaNum:2  MatchNodeCount:1  ");
+    assert_eq!(
+        refused(NodeSelector::Straw),
+        "action[StrawNodeSelector-Select] no enough writable hosts,replicaNum:2  MatchNodeCount:1  "
+    );
 }
 
 #[test]

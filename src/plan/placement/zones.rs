@@ -1,10 +1,10 @@
 //! Choosing zones and the hosts in them, without fault domains.
 
+use super::Demand;
 use super::census::Census;
 use super::node_selector::{self, NodeSelector, Random};
 use super::node_set_selector::{self, NodeSetSelector};
 use super::selectors::Selectors;
-use super::Demand;
 use crate::cluster::Cluster;
 use crate::eligibility::{Force, RACK};
 use crate::ids::NodeSetId;
@@ -14,7 +14,7 @@ use crate::mutants::mutant;
 
 use crate::racks::RackLevel;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::zone_check;
 
 /// What a choice must avoid.
@@ -49,11 +49,7 @@ pub(super) fn zone_number(census: &Census<'_>, demand: &Demand) -> usize {
     } else {
         let named = names(&demand.zone_name).filter(|zone| zone_exists(cluster, zone));
         let fitting = named.filter(|zone| census.zone_has_media(zone, demand.media)).count();
-        if fitting == 0 {
-            2
-        } else {
-            fitting
-        }
+        if fitting == 0 { 2 } else { fitting }
     };
     match zones {
         0..=2 => zones,
@@ -133,7 +129,7 @@ pub(super) fn choose(
             return Err(match census.kind {
                 PartitionKind::Data => errors::NO_ZONE_TO_CREATE_DATA_PARTITION,
                 PartitionKind::Meta => errors::NO_ZONE_TO_CREATE_META_PARTITION,
-            })
+            });
         }
         [zone] => in_zone(census, selectors, zone, wanted.replicas, &wanted.avoid, random)?,
         _ if wanted.replicas == 1

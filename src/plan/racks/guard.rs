@@ -4,9 +4,9 @@ use super::RackLevel;
 use crate::cluster::Cluster;
 use crate::ids::Index;
 use crate::model::{ClusterValue, MediaType};
-use crate::placement::{choose, Demand, Selectors};
+use crate::placement::{Demand, Selectors, choose};
 use crate::state::Txn;
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 
 /// # Errors
 /// A volume can get new partitions now, but not after `change`.

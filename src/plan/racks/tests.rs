@@ -3,10 +3,10 @@ use crate::eligibility::{Chooser, NewReplica, Site};
 use crate::model::DataPartition;
 use crate::model::{ClusterValue, MediaType};
 use crate::model::{Damage, Finding, ReplicaDisk};
-use crate::placement::{choose, data_target, distinct, Demand, Move, Selectors};
+use crate::placement::{Demand, Move, Selectors, choose, data_target, distinct};
 use crate::wire::reply::ApiError;
 use crate::wire::report::BadDiskStat;
-use crate::world::{data_addr, data_heartbeat, data_report, random, World};
+use crate::world::{World, data_addr, data_heartbeat, data_report, random};
 
 /// A space begins another node set.
 fn racked(racks: &str, level: u8) -> World {

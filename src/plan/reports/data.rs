@@ -1,12 +1,12 @@
 //! Takes in the heartbeat of a data node. What follows from a bad disk is done by
 //! `src/master/moves/drains/disks.rs`.
 
+use super::Reports;
 use super::arrivals::CLIENTS_KNOW_AFTER;
 use super::change::{Change, Correction};
 use super::data_partition::{DataContents, DataReplica};
-use super::node::{no_longer, DataNodeReport};
+use super::node::{DataNodeReport, no_longer};
 use super::repeats::Repeats;
-use super::Reports;
 use crate::capability::REPAIRING_FLAG;
 use crate::cluster::Moment;
 use crate::go::List;

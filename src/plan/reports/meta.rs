@@ -1,10 +1,10 @@
 //! Takes in the heartbeat of a meta node.
 
+use super::Reports;
 use super::change::{Change, Correction};
 use super::data::with_ports;
 use super::meta_partition::{MetaContents, MetaReplica};
 use super::node::no_longer;
-use super::Reports;
 use crate::cluster::Moment;
 use crate::go::List;
 use crate::ids::VolumeId;

@@ -40,7 +40,7 @@ pub use repeats::Repeats;
 
 use super::liveness::Liveness;
 use crate::ids::{PartitionId, VolumeId};
-use crate::limits::{silent_node_avoided_for, NODE_TIMEOUT};
+use crate::limits::{NODE_TIMEOUT, silent_node_avoided_for};
 use crate::model::{MediaType, PartitionKind};
 use crate::slow::Marks;
 use crate::state::ByText;

@@ -156,9 +156,5 @@ pub(super) fn no_longer<'a>(
 }
 
 fn ratio(used: u64, total: u64) -> f64 {
-    if total == 0 {
-        0.0
-    } else {
-        used as f64 / total as f64
-    }
+    if total == 0 { 0.0 } else { used as f64 / total as f64 }
 }

@@ -1,8 +1,8 @@
 //! Reports of replicas that say what they said in the last heartbeat. They need not be read again,
 //! and their replicas are not touched: each has a link to the last heartbeat of its node.
 
-use super::data::lacks_ports;
 use super::Reports;
+use super::data::lacks_ports;
 use crate::changed::changes;
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
@@ -10,8 +10,8 @@ use crate::mutants::mutant;
 use crate::state::DataPartitions;
 use crate::wire::report::{Fingerprint, PostedHeartbeat, Unread};
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// What a node has in common with its replicas that are still there.

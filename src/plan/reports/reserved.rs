@@ -3,7 +3,7 @@
 //! The node reports their sum. A reservation is a jump that no disk could write between two reports, while a move
 //! targets the node. Views subtract it; decisions do not, because the node really refuses to use that space.
 
-use super::{sum, DataNodeReport};
+use super::{DataNodeReport, sum};
 use crate::limits::GIB;
 use crate::model::Phase;
 use crate::state::State;
@@ -76,7 +76,7 @@ impl DataNodeReport {
 mod tests {
     use super::*;
     use crate::model::Move;
-    use crate::world::{data_addr, data_heartbeat, World};
+    use crate::world::{World, data_addr, data_heartbeat};
 
     #[test]
     fn a_jump_is_a_reservation_only_while_a_move_targets_the_node() {

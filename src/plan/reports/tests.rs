@@ -3,8 +3,8 @@
 
 use super::*;
 use crate::data_partition::check_volume;
-use crate::go::json::to_vec;
 use crate::go::List;
+use crate::go::json::to_vec;
 use crate::ids::{NodeId, PartitionId};
 use crate::limits::GIB;
 use crate::model::{

@@ -1,7 +1,7 @@
 //! Data nodes that are about to restart, and data partitions that are about to move. Clients are told to write elsewhere.
 
-use super::arrivals::CLIENTS_KNOW_AFTER;
 use super::Reports;
+use super::arrivals::CLIENTS_KNOW_AFTER;
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::DataPartition;
 use crate::state::State;

@@ -1,12 +1,12 @@
 //! Adoption after a restore, against what has really happened since the backup.
 
 use super::{hear, partition};
-use crate::adoption::{plan, plan_with, Orders, Step};
+use crate::adoption::{Orders, Step, plan, plan_with};
 use crate::ids::PartitionId;
 use crate::limits::INODE_MAX;
 use crate::model::{MetaPartition, Move, PartitionKind, Restored, Volume, VolumeUsers};
 use crate::world::choices::{all, for_all};
-use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
+use crate::world::{World, meta_addr, meta_heartbeat, meta_report};
 use std::collections::BTreeMap;
 
 fn restored() -> (World, Volume, MetaPartition) {

@@ -4,13 +4,13 @@ use super::{node, partition, racked};
 use crate::model::{
     DecommissionDisk, DecommissionStatus, DecommissionType, Duty, Move, Phase, Task,
 };
-use crate::moves::disks::{standing, Tally};
-use crate::moves::mark::{judge, DecommissionRequest, Verdict};
-use crate::moves::movable::{apply_change, Stamp};
 use crate::moves::MoveChange;
+use crate::moves::disks::{Tally, standing};
+use crate::moves::mark::{DecommissionRequest, Verdict, judge};
+use crate::moves::movable::{Stamp, apply_change};
 use crate::wire::report::DataPartitionReport;
 use crate::world::choices::for_all;
-use crate::world::{data_report, World};
+use crate::world::{World, data_report};
 
 /// A drain counts such a move as its own, and would otherwise end with the replica still there.
 #[test]

@@ -2,9 +2,9 @@
 
 use super::{hear, node, partition, racked};
 use crate::model::{Damage, DataPartition, Duty, Finding, FindingKind, Move, Task};
-use crate::moves::gate::{permit, Basis, Forced, Proof};
-use crate::world::choices::{all, for_all, Choices};
+use crate::moves::gate::{Basis, Forced, Proof, permit};
 use crate::world::World;
+use crate::world::choices::{Choices, all, for_all};
 
 /// The version of a page on each host, and the right one if a scrub has proven it.
 #[derive(Debug)]

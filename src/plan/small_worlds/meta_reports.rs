@@ -6,7 +6,7 @@ use crate::model::PartitionStatus;
 use crate::reports::Change;
 use crate::wire::report::MetaPartitionReport;
 use crate::world::choices::for_all;
-use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
+use crate::world::{World, meta_addr, meta_heartbeat, meta_report};
 
 fn hear(world: &mut World, node: u64, reports: &[MetaPartitionReport]) -> Vec<Change> {
     world.hear_meta(&meta_addr(1, node), meta_heartbeat(64, 1, reports))

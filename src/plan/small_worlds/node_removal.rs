@@ -5,7 +5,7 @@ use crate::model::{CreateIntent, Leftover, Move, PartitionKind};
 use crate::moves::disks;
 use crate::moves::drain::meta::{self, Known, Step};
 use crate::world::choices::for_all;
-use crate::world::{data_addr, meta_addr, World};
+use crate::world::{World, data_addr, meta_addr};
 
 /// How a record can name a node.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -4,7 +4,7 @@ use super::{node, racked};
 use crate::model::{MediaType, Volume};
 use crate::placement::{self, Demand, Selectors};
 use crate::world::choices::{all, for_all};
-use crate::world::{data_heartbeat, random, World};
+use crate::world::{World, data_heartbeat, random};
 use std::collections::BTreeSet;
 
 #[derive(Clone, Copy, Debug, PartialEq)]

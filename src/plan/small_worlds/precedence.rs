@@ -2,9 +2,9 @@
 
 use super::node;
 use crate::model::{Duty, Move, PartitionKind, Phase};
-use crate::moves::precedence::{yields, Displaced, Rank, RECOVER, SCRUB_REPAIR};
-use crate::world::choices::for_all;
+use crate::moves::precedence::{Displaced, RECOVER, Rank, SCRUB_REPAIR, yields};
 use crate::world::World;
+use crate::world::choices::for_all;
 
 /// With their places in "Order of precedence" of the autopilot's page.
 const ACTORS: [(u8, &str, Option<Duty>); 8] = [

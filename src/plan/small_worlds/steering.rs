@@ -7,7 +7,7 @@ use crate::model::{DataPartition, Move, PartitionKind, PastMove};
 use crate::steering::Detour;
 use crate::volume::Facts;
 use crate::world::choices::for_all;
-use crate::world::{data_heartbeat, data_report, World};
+use crate::world::{World, data_heartbeat, data_report};
 use crate::writes::{Budgets, Outlook};
 use std::time::Duration;
 

@@ -6,8 +6,8 @@ use crate::model::{
 };
 use crate::strays::Stray;
 use crate::unrecorded::is_unrecorded;
-use crate::world::choices::for_all;
 use crate::world::World;
+use crate::world::choices::for_all;
 
 const KINDS: [PartitionKind; 2] = [PartitionKind::Data, PartitionKind::Meta];
 

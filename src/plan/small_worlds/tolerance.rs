@@ -2,7 +2,7 @@
 
 use super::{hear, partition, racked};
 use crate::data_partition::check_volume;
-use crate::margin::{of_volume, Margin};
+use crate::margin::{Margin, of_volume};
 use crate::model::DataNode;
 use crate::quorum::Quorum;
 use crate::world::choices::{all, for_all};

@@ -4,12 +4,12 @@ use super::{node, partition, racked};
 use crate::autopilot::Kept;
 use crate::limits::DATA_PARTITION_SIZE_DEFAULT;
 use crate::model::{Autopilot, DataPartition, Duty, Ending, Move, ReplicaDisk};
-use crate::moves::queue::{self, Loads, Start};
 use crate::moves::MoveChange;
+use crate::moves::queue::{self, Loads, Start};
 use crate::placement::Selectors;
 use crate::wire::report::DataPartitionReport;
 use crate::world::choices::for_all;
-use crate::world::{data_report, World};
+use crate::world::{World, data_report};
 use crate::writes::Budgets;
 use std::collections::BTreeSet;
 

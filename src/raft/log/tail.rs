@@ -1,6 +1,6 @@
 //! Reads the end of a stopped master's log. Only the log is synced, so after a power loss it alone has the last changes.
 
-use super::{damaged, decode_point, entry_key, BASE, ENTRY_END, INSTALLING};
+use super::{BASE, ENTRY_END, INSTALLING, damaged, decode_point, entry_key};
 use crate::env::{StoreError, View};
 use crate::ids::Index;
 use bytes::Bytes;

@@ -1,7 +1,7 @@
 //! Indexes the data partitions of a whole store at once.
 #![allow(clippy::disallowed_types, reason = "the hash has no random part")]
 
-use super::{has_wrong_host_number, source, ById, Counts, Indexes};
+use super::{ById, Counts, Indexes, has_wrong_host_number, source};
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{DataPartition, MediaType};
 use rustc_hash::FxHashMap;

@@ -7,9 +7,9 @@ use crate::go::GoTime;
 use crate::ids::NodeId;
 use crate::model::{FlashNode, MediaType};
 use crate::plan::world::{
-    data_addr, data_heartbeat, meta_addr, meta_heartbeat, meta_report, World, WALL,
+    WALL, World, data_addr, data_heartbeat, meta_addr, meta_heartbeat, meta_report,
 };
-use crate::view::metrics::{leader, Known};
+use crate::view::metrics::{Known, leader};
 use crate::wire::report::{
     BadDiskStat, FlashNodeDiskCacheStat, FlashNodeHeartbeatResponse, StatOfStorageClass,
 };

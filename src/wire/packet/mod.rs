@@ -17,10 +17,10 @@ use crate::result_code::ResultCode;
 use bytes::Bytes;
 
 pub use header::{
-    EncodedHeader, Header, EXTRA_LEN_MAX, FLAG_PROTO_VERSION, HEADER_LEN, MAGIC,
+    EXTRA_LEN_MAX, EncodedHeader, FLAG_PROTO_VERSION, HEADER_LEN, Header, MAGIC,
     PACKET_ARG_BYTES_MAX, PACKET_BODY_BYTES_MAX, PROTO_VERSION,
 };
-pub use versions::{decode_versions, versions_len, Version, VERSIONS_MAX};
+pub use versions::{VERSIONS_MAX, Version, decode_versions, versions_len};
 
 /// Why bytes are no packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

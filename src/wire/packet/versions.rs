@@ -31,7 +31,7 @@ pub fn versions_len(count: [u8; 2]) -> Result<usize, PacketError> {
 /// The items; `items` has the length that [`versions_len`] gave.
 pub fn decode_versions(items: &[u8]) -> Vec<Version> {
     assert_eq!(items.len() % ITEM_LEN, 0, "the reader takes whole items");
-    items.chunks_exact(ITEM_LEN).map(decode_item).collect()
+    items.as_chunks::<ITEM_LEN>().0.iter().map(|it| decode_item(it)).collect()
 }
 
 fn decode_item(mut item: &[u8]) -> Version {

@@ -203,7 +203,7 @@ impl<'de> Visitor<'de> for InOrderVisitor {
                 Key::Id => task.id = entries.next_value()?,
                 Key::PartitionId => task.partition_id = entries.next_value()?,
                 Key::OpCode if opcode.is_some() => {
-                    return Err(de::Error::duplicate_field("OpCode"))
+                    return Err(de::Error::duplicate_field("OpCode"));
                 }
                 Key::OpCode => opcode = Some(entries.next_value()?),
                 Key::OperatorAddr => task.operator_addr = entries.next_value()?,

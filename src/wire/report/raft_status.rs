@@ -1,6 +1,6 @@
 //! A meta node's reply to a load: the state of a replica and of its raft group.
 
-use crate::go::{json::uint_keys, GoTime, List};
+use crate::go::{GoTime, List, json::uint_keys};
 use crate::ids::{NodeId, PartitionId};
 use crate::peer::Peer;
 use serde::{Deserialize, Serialize};

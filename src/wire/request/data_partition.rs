@@ -131,7 +131,7 @@ impl Extent {
     pub const SIZE_MAX: u64 = 128 << 20;
 
     /// The ranges of offsets that it has: from 0, and with snapshots from [`Extent::SIZE_MAX`].
-    pub fn ranges(&self) -> impl Iterator<Item = std::ops::Range<u64>> {
+    pub fn ranges(&self) -> impl Iterator<Item = std::ops::Range<u64>> + use<> {
         [0..self.size, Self::SIZE_MAX..self.snapshot_end].into_iter().filter(|it| !it.is_empty())
     }
 

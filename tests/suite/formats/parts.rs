@@ -1,9 +1,9 @@
 //! `released/format-3-parts` is the store of format 3 after e13ceffe has led it. Requests set some
 //! extension parts, and the others were committed through that release's library.
 
-use super::{copy, get, master_of_format_3, records, Records};
+use super::{Records, copy, get, master_of_format_3, records};
 use crate::masters::Masters;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

@@ -1,10 +1,10 @@
 //! An ordinary user aims every top-level field of GraphQL at what belongs to others.
 
-use super::{posted, VOLUME};
+use super::{VOLUME, posted};
 use crate::bench::Bench;
 use cfs_master::master::users::password_hash;
 use regex::{Captures, Regex};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 const SCHEMAS: [(&str, &str); 2] = [
     ("/api/cluster", include_str!("../../../src/api/graphql/cluster.graphql")),

@@ -3,7 +3,7 @@
 use super::{NODES, VOLUMES};
 use crate::http::query;
 use crate::world::entropy::Stream;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// The names that one generation of the model uses.
 pub struct Names {
@@ -151,11 +151,7 @@ impl Command {
     }
 
     pub fn permission(&self) -> &'static str {
-        if self.flag {
-            "perm:builtin:Writable"
-        } else {
-            "perm:builtin:ReadOnly"
-        }
+        if self.flag { "perm:builtin:Writable" } else { "perm:builtin:ReadOnly" }
     }
 
     /// Path and query, and the body of a POST. `zone`: where new volumes and nodes go. `partition`: the

@@ -2,7 +2,7 @@
 
 use super::command::{Command, Role, Verb};
 use cfs_master::wire::reply::code::*;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Where a thing is in its life.
@@ -252,7 +252,7 @@ impl Model {
                     ("/Capacity", json!(it.capacity)),
                     ("/Forbidden", json!(it.is_forbidden)),
                     ("/Description", json!(it.description)),
-                ])
+                ]);
             }
         }
         done()
@@ -276,7 +276,7 @@ impl Model {
         })?;
         match verb {
             Verb::UsersOfVolume => {
-                return shows([("", json!(it.users.as_ref().ok_or(HAVE_NO_POLICY)?))])
+                return shows([("", json!(it.users.as_ref().ok_or(HAVE_NO_POLICY)?))]);
             }
             Verb::WithdrawAll => {
                 it.users.as_ref().ok_or(HAVE_NO_POLICY)?;
@@ -353,7 +353,7 @@ impl Model {
                 return shows([(
                     "/user_id",
                     json!(self.user_with(&command.key).ok_or(ACCESS_KEY_NOT_EXISTS)?),
-                )])
+                )]);
             }
             _ => {
                 let user = self.users.get(&command.other_user).ok_or(USER_NOT_EXISTS)?;

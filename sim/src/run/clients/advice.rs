@@ -3,9 +3,9 @@
 //! A suggested command is accepted, as its dry run has said, and is not needed again. If no command is needed, the
 //! nodes have all replicas again within twice the stated time.
 
+use crate::checks::Violation;
 use crate::checks::ground::is_in_maintenance;
 use crate::checks::incidents::items;
-use crate::checks::Violation;
 use crate::nodes::Fleet;
 use crate::run::Cluster;
 use cfs_master::limits::NODE_LOADS_WITHIN;
@@ -234,8 +234,18 @@ mod tests {
             of("Rebuilding starts in 20 s, and should take about 70 s"),
             Some(20 + 15 + 140)
         );
-        assert_eq!(of("Rebuilding is in progress: 2 partitions with 1 GiB left, and should take about 2 min"), Some(15 + 358));
-        assert_eq!(of("Rebuilding starts shortly, and should take about 70 s. 1 partition blocked: no room"), None);
+        assert_eq!(
+            of(
+                "Rebuilding is in progress: 2 partitions with 1 GiB left, and should take about 2 min"
+            ),
+            Some(15 + 358)
+        );
+        assert_eq!(
+            of(
+                "Rebuilding starts shortly, and should take about 70 s. 1 partition blocked: no room"
+            ),
+            None
+        );
         assert!(route("cfs-master ctl invent").is_err());
     }
 }

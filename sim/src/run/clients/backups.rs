@@ -1,8 +1,8 @@
 //! A client that downloads a backup from any master at any moment.
 
-use crate::checks::{backups, Violation};
+use crate::checks::{Violation, backups};
 use crate::http;
-use crate::run::cluster::{master_addr, Cluster};
+use crate::run::cluster::{Cluster, master_addr};
 use crate::run::crash_point::STATE_DIR;
 use crate::run::watch::Watch;
 use ::http::Method;

@@ -3,10 +3,10 @@
 
 use crate::checks::audit::Exchange;
 use crate::checks::successes::Command;
-use crate::checks::{envelope, Violation};
+use crate::checks::{Violation, envelope};
 use crate::http::{self, Answer, CallError};
 use crate::nodes::Kind;
-use crate::run::history::{Event, Op, Outcome, NO_CODE};
+use crate::run::history::{Event, NO_CODE, Op, Outcome};
 use crate::run::moving;
 use crate::run::request;
 use crate::run::routes::{self, Request, Sought};

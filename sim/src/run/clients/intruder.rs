@@ -2,7 +2,7 @@
 
 use crate::checks::intrusion;
 use crate::http::{self, query};
-use crate::run::cluster::{master_addr, Cluster};
+use crate::run::cluster::{Cluster, master_addr};
 use crate::run::routes;
 use crate::run::watch::Watch;
 use crate::world::entropy::Stream;

@@ -1,11 +1,11 @@
 //! The client whose replies are compared with the model of the API. It prefers the command that it has not yet
 //! tried in the present stage of a thing. After a change of unknown outcome it goes on with new names.
 
+use crate::checks::Violation;
 use crate::checks::exemptions::Exemption;
 use crate::checks::model::{Command, Judged, Model, Names, Possible, Verb};
-use crate::checks::Violation;
 use crate::http::{self, CallError};
-use crate::run::cluster::{master_addr, Cluster};
+use crate::run::cluster::{Cluster, master_addr};
 use crate::run::intruder::is_enforced;
 use crate::run::options::{Options, QUIET_START};
 use crate::run::request::is_in_doubt;
@@ -55,7 +55,7 @@ pub fn start(cluster: &Cluster, watch: &Watch, options: &Options) {
         world.sleep_until(QUIET_START).await;
         let mut client =
             Modeller { cluster, admin, stranger, stream, until, tried: BTreeMap::new() };
-        for generation in 0.. {
+        for generation in 0..=u32::MAX {
             watch.judge(client.live_through(generation, empty.clone()).await);
         }
     });

@@ -5,7 +5,7 @@ use super::selector::{Partition, Selector};
 use crate::checks::Violation;
 use crate::http;
 use crate::nodes::Fleet;
-use crate::run::cluster::{master_addr, Cluster};
+use crate::run::cluster::{Cluster, master_addr};
 use crate::tally;
 use crate::world::entropy::Stream;
 use ::http::{Method, StatusCode};

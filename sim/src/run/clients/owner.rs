@@ -6,20 +6,20 @@ use crate::checks::patience;
 use crate::checks::settings::Setting;
 use crate::http::{self, Answer, CallError};
 use crate::run::caller::ANSWER_WITHIN;
-use crate::run::cluster::{master_addr, Cluster};
+use crate::run::cluster::{Cluster, master_addr};
 use crate::run::history::{Op, Outcome};
 use crate::run::options::Options;
 use crate::run::request::{self, AUTH_KEY};
 use crate::run::watch::Watch;
+use crate::world::HostId;
 use crate::world::entropy::Stream;
 use crate::world::trace::What;
-use crate::world::HostId;
 use ::http::Method;
 use cfs_master::env::Env;
 use cfs_master::model::Audited;
 use cfs_master::state::State;
 use futures::future::join;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -202,7 +202,7 @@ impl Owner {
         let mut stream = self.cluster.world().stream(&["owner", "changes"]);
         let mut settings = KNOBS.map(|_| Setting::default());
         let masters = self.cluster.masters().len() as u64;
-        for n in 1.. {
+        for n in 1..=u64::MAX {
             self.env.sleep(CHANGES_EVERY).await;
             let first = stream.below(KNOBS.len() as u64) as usize;
             // Neighbours are mostly of one record.
@@ -249,7 +249,7 @@ impl Owner {
             for repeat in 0.. {
                 match self.change(stream.below(masters) as usize, &request).await {
                     Outcome::Failed(why) if why.contains(GOES_ON) && repeat < REPEATS_MAX => {
-                        continue
+                        continue;
                     }
                     Outcome::Done(_) => {}
                     Outcome::Failed(why) if why.contains("volume is forbidden") => {}

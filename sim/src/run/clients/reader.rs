@@ -1,10 +1,10 @@
 //! A client that reads records all the time, from any master, and has each answer judged.
 
 use super::mount::REFRESHES_EVERY;
-use crate::checks::records::{Kind, Shown};
 use crate::checks::Violation;
+use crate::checks::records::{Kind, Shown};
 use crate::http::{self, query};
-use crate::run::cluster::{master_addr, Cluster};
+use crate::run::cluster::{Cluster, master_addr};
 use crate::run::stopping;
 use crate::run::watch::Watch;
 use crate::world::entropy::Stream;

@@ -4,10 +4,10 @@ use crate::checks::envelope;
 use crate::checks::model;
 use crate::http::{self, Answer, CallError};
 use crate::nodes::LIMITED_VOLUME;
-use crate::run::history::{Op, Outcome, Seen, NO_CODE};
+use crate::run::history::{NO_CODE, Op, Outcome, Seen};
 use ::http::{Method, StatusCode};
 use bytes::Bytes;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 /// The volume whose settings only its owner changes.
 pub const OWNED_VOLUME: &str = "open-owned";
@@ -110,7 +110,7 @@ pub fn outcome(op: &Op, answer: Result<Answer, CallError>) -> Outcome {
     let answer = match answer {
         Ok(answer) => answer,
         Err(CallError::NotSent(error)) => {
-            return Outcome::Refused { code: NO_CODE, text: error.to_string() }
+            return Outcome::Refused { code: NO_CODE, text: error.to_string() };
         }
         Err(CallError::NoAnswer(reason)) => return Outcome::Unknown(reason),
     };
@@ -118,7 +118,7 @@ pub fn outcome(op: &Op, answer: Result<Answer, CallError>) -> Outcome {
     match answer.status {
         StatusCode::OK => {}
         StatusCode::BAD_REQUEST | StatusCode::TOO_MANY_REQUESTS => {
-            return Outcome::Refused { code: NO_CODE, text: text() }
+            return Outcome::Refused { code: NO_CODE, text: text() };
         }
         status => return Outcome::Unknown(format!("status {status}: {}", text())),
     }

@@ -1,11 +1,11 @@
 //! In some runs a tenant holds more than the quota of his directory and his own limit allow. He
 //! deletes his files after healing.
 
-use crate::checks::usage::Stopped;
 use crate::checks::Violation;
+use crate::checks::usage::Stopped;
 use crate::http;
 use crate::nodes::{Fleet, LIMITED_VOLUME, UID};
-use crate::run::cluster::{master_addr, Cluster};
+use crate::run::cluster::{Cluster, master_addr};
 use crate::run::history::Op;
 use crate::run::owner::DIRECTORY;
 use crate::run::request;

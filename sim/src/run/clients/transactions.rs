@@ -3,8 +3,8 @@
 //! A record is a zone, whose limit holds the attempt that has written it. Each attempt that writes also
 //! leaves a record of its own, which nobody reads: its revision tells where the attempt is in the log.
 
-use crate::checks::ledger::{Access, Ledger, Outcome};
 use crate::checks::Violation;
+use crate::checks::ledger::{Access, Ledger, Outcome};
 use crate::run::cluster::Cluster;
 use crate::run::history::Op;
 use crate::run::request::is_in_doubt;

@@ -2,8 +2,8 @@
 
 use super::mount::{Mount, REFRESHES_EVERY, WRITES_EVERY};
 use super::selector::Partition;
-use crate::checks::incidents::items;
 use crate::checks::Violation;
+use crate::checks::incidents::items;
 use crate::run::cluster::Cluster;
 use crate::run::fault::Fault;
 use crate::run::options::Options;

@@ -2,7 +2,7 @@
 //! hold. A client keeps its list of hosts for a while, as those of v3.5.3 do.
 
 use crate::checks::exemptions::Exemption;
-use crate::checks::{copies, Violation};
+use crate::checks::{Violation, copies};
 use crate::nodes::{Fleet, Kind, NodeView, Write};
 use crate::world::entropy::Stream;
 use cfs_master::ids::PartitionId;
@@ -88,11 +88,7 @@ fn is_fenced(state: &State, (kind, id): PartitionKey) -> bool {
 }
 
 fn view(hosts: &[String], is_fenced: bool) -> Vec<String> {
-    if is_fenced {
-        fence::around(hosts).to_vec()
-    } else {
-        hosts.to_vec()
-    }
+    if is_fenced { fence::around(hosts).to_vec() } else { hosts.to_vec() }
 }
 
 /// A file on old nodes that gets appends all the time. It keeps its hosts until one fails.

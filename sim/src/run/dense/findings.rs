@@ -2,9 +2,9 @@
 //! good one. T14: damage that nodes can show is found, and stays known.
 
 use super::{Judged, Run, SEC};
+use crate::checks::Violation;
 use crate::checks::bytes::{has, lacks};
 use crate::checks::diff::written;
-use crate::checks::Violation;
 use crate::nodes::{Cause, Fleet, Holding, Page};
 use cfs_master::ids::PartitionId;
 use cfs_master::state::State;

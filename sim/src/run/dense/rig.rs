@@ -18,12 +18,12 @@ use cfs_master::model::{
     Volume, Zone,
 };
 use cfs_master::state::{State, Txn};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::sync::{oneshot, Notify};
+use tokio::sync::{Notify, oneshot};
 
 pub const OWNER: &str = "owner";
 const ROUNDS: &[&str] = &[

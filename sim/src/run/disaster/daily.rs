@@ -1,6 +1,6 @@
 //! A day's work on a cluster.
 
-use super::{Scene, SEC};
+use super::{SEC, Scene};
 use crate::checks::copies::counted;
 use crate::nodes::Write;
 use cfs_master::model::PartitionKind;

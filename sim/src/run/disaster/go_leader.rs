@@ -5,7 +5,7 @@ use crate::world::{HostId, World};
 use cfs_master::model::Record;
 use cfs_master::state::State;
 use http::StatusCode;
-use hyper::{body::Incoming, server::conn::http1, service::service_fn, Request, Response};
+use hyper::{Request, Response, body::Incoming, server::conn::http1, service::service_fn};
 
 pub const ADDR: &str = "10.0.4.1:17010";
 

@@ -1,8 +1,8 @@
 //! All masters stop at any moment. New ones import their stores, and finish what was in progress.
 
-use super::{go_leader, Scene, SEC};
-use crate::checks::survival::Estate;
+use super::{SEC, Scene, go_leader};
 use crate::checks::Violation;
+use crate::checks::survival::Estate;
 use crate::run::conditions::Condition;
 use crate::run::crash_point::{CrashPoint, STATE_DIR};
 use crate::run::inject::Injector;

@@ -1,7 +1,7 @@
 //! Two hosts of a partition are lost, or running nodes lose replicas, perhaps in the midst of a move.
 
 use super::daily::VOLUMES;
-use super::{Scene, SEC};
+use super::{SEC, Scene};
 use crate::checks::survival::Estate;
 use crate::run::report::Verdict;
 use crate::world::Crash;
@@ -37,7 +37,7 @@ impl Scene {
         let keeps_running = when == 2 && self.stream.chance(600);
         for addr in &hosts[..if keeps_running { self.stream.range(1, 2) as usize } else { 2 }] {
             match keeps_running {
-                true => self.cluster.fleet().lose_replica(addr, of.1 .0),
+                true => self.cluster.fleet().lose_replica(addr, of.1.0),
                 false => {
                     let node =
                         self.cluster.nodes().iter().position(|(_, it)| it == addr).expect("a node");
@@ -50,7 +50,7 @@ impl Scene {
             self.mark("running nodes lose replicas");
             estate.0.entry(of).and_modify(|kept| kept.hosts.retain(|host| !named.contains(host)));
             let (meta, kept) = estate.0.iter().next_back().expect("meta partitions come last");
-            self.cluster.fleet().lose_replica(&kept.hosts[0], meta.1 .0);
+            self.cluster.fleet().lose_replica(&kept.hosts[0], meta.1.0);
             named.insert(kept.hosts[0].clone());
         }
         // Partitions that keep their majority wait for the decommission of the lost nodes.

@@ -1,16 +1,16 @@
 //! All masters are lost. New ones begin with a backup, or with what the nodes hold.
 
 use super::daily::{OWNER, VOLUMES};
-use super::{Scene, SEC};
-use crate::checks::survival::Estate;
+use super::{SEC, Scene};
 use crate::checks::Violation;
+use crate::checks::survival::Estate;
 use crate::nodes::Kind;
 use crate::run::cluster::master_addr;
 use crate::run::conditions::Condition;
 use crate::run::options::Disaster;
 use crate::run::report::Verdict;
-use crate::world::disk::Image;
 use crate::world::Crash;
+use crate::world::disk::Image;
 use cfs_master::ids::NodeSetId;
 use cfs_master::limits;
 use cfs_master::model::{MediaType, PartitionKind};

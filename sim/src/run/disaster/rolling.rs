@@ -1,6 +1,6 @@
 //! The manual's rolling restart.
 
-use super::{Scene, SEC};
+use super::{SEC, Scene};
 use crate::checks::{copies, stops};
 use crate::run::report::Verdict;
 use cfs_master::wire::reply::code;
@@ -43,7 +43,7 @@ impl Scene {
             }
             let (state, working) = (self.state().await, self.cluster.fleet().working());
             for of in self.estate().0.keys() {
-                let lacks = |host: &str| !working[host].1.contains(&of.1 .0);
+                let lacks = |host: &str| !working[host].1.contains(&of.1.0);
                 stops::judge(&format!("{of:?}"), &copies::counted(&state, *of), &[&addr], lacks)?;
             }
             let after = self.stream.millis(Duration::ZERO, SEC * 3);

@@ -5,7 +5,7 @@ use crate::checks::Violation;
 use crate::http;
 use crate::nodes::Fleet;
 use crate::run::advice::{self, Site};
-use crate::run::cluster::{master_addr, Cluster};
+use crate::run::cluster::{Cluster, master_addr};
 use crate::run::report::Verdict;
 use ::http::Method;
 use cfs_master::env::Env;

@@ -1,10 +1,10 @@
 //! Judges a run after its faults have ended: all come back, agree, and finish what was begun.
 
-use super::{Run, LOOK_EVERY};
+use super::{LOOK_EVERY, Run};
 use crate::checks::exemptions::Exemption;
 use crate::checks::repeat::{self, Registered};
 use crate::checks::{
-    acknowledged, bounds, contents, linear, model, progress, reads, times, Violation,
+    Violation, acknowledged, bounds, contents, linear, model, progress, reads, times,
 };
 use crate::http;
 use crate::nodes::{Kind, LIMITED_VOLUME};
@@ -18,14 +18,14 @@ use crate::run::history::{Event, Op};
 use crate::run::holdings::Agreement;
 use crate::run::report::Verdict;
 use crate::run::request::is_in_history;
+use crate::world::HostId;
 use crate::world::disk::{Contents, Disk};
 use crate::world::entropy::Stream;
-use crate::world::HostId;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
 
-use cfs_master::model::{key, Counter};
+use cfs_master::model::{Counter, key};
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,8 +1,8 @@
 //! Every step of a master at which it may lose power, by name: before and after each sync, send,
 //! apply and snapshot step.
 
-use crate::world::probe::{Place, Point};
 use crate::world::HostId;
+use crate::world::probe::{Place, Point};
 use cfs_master::verifier;
 use serde::{Deserialize, Serialize};
 

@@ -4,9 +4,9 @@ use crate::run::cluster::Cluster;
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::run::fault;
 use crate::run::operator::{Distrusted, Operator};
+use crate::world::Crash;
 use crate::world::disk::{Contents, Image};
 use crate::world::trace::What;
-use crate::world::Crash;
 use cfs_master::model::key;
 use cfs_master::state::State;
 use std::path::Path;
@@ -71,7 +71,7 @@ pub fn damage_state(cluster: &Cluster, victim: usize, number: u64, lost: bool, u
         // A digit that is another one can still be read.
         let digit = value.iter_mut().rev().find(|byte| byte.is_ascii_digit());
         digit.into_iter().for_each(|digit| *digit ^= 1);
-        disk.corrupt(Path::new(STATE_DIR), &key, Some(&value[..]).filter(|_| !lost));
+        disk.corrupt(Path::new(STATE_DIR), &key, (!lost).then_some(&value[..]));
         let done = if lost { "loses" } else { "changes" };
         let text = format!("the disk {done} the record {}", String::from_utf8_lossy(&key));
         cluster.world().note(Some(cluster.masters()[victim]), What::Fault(text));

@@ -7,7 +7,7 @@ use crate::world::entropy::Stream;
 use cfs_master::internal::marks::Branch;
 use cfs_master::limits;
 use cfs_master::model::{Phase, Task};
-use cfs_master::plan::moves::{meta, IN_DOUBT_FOR, LATE_MAX, RETRY_AFTER_SECS};
+use cfs_master::plan::moves::{IN_DOUBT_FOR, LATE_MAX, RETRY_AFTER_SECS, meta};
 use std::time::Duration;
 
 /// Opcodes that change what a node holds: create, delete, add and remove a member, both kinds of

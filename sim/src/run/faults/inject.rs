@@ -3,8 +3,8 @@
 use crate::checks::Violation;
 use crate::nodes::Harm;
 use crate::run::calm::Calm;
-use crate::run::cluster::{master_ip, Cluster};
-use crate::run::crash_point::{CrashPoint, Step, HTTP_PORT, RAFT_PORT};
+use crate::run::cluster::{Cluster, master_ip};
+use crate::run::crash_point::{CrashPoint, HTTP_PORT, RAFT_PORT, Step};
 use crate::run::disks;
 use crate::run::fault::{self, Fault, Planned, Reach, Target};
 use crate::run::hostile::Villain;
@@ -16,8 +16,8 @@ use crate::run::steps::{Armed, InMove, Steps};
 use crate::run::timeline::{self, Due, Timeline};
 use crate::run::together::{Pair, Together};
 use crate::run::watch::Watch;
-use crate::world::entropy::mix;
 use crate::world::entropy::Stream;
+use crate::world::entropy::mix;
 use crate::world::network::link::{Latency, Link};
 use crate::world::probe::Verdict;
 use crate::world::trace::What;
@@ -297,11 +297,7 @@ impl Injector {
                 others
                     .map(
                         |other| {
-                            if deaf {
-                                (other, masters[victim])
-                            } else {
-                                (masters[victim], other)
-                            }
+                            if deaf { (other, masters[victim]) } else { (masters[victim], other) }
                         },
                     )
                     .collect()
@@ -775,11 +771,7 @@ impl Injector {
 }
 
 fn crash(power: bool) -> Crash {
-    if power {
-        Crash::Power
-    } else {
-        Crash::Process
-    }
+    if power { Crash::Power } else { Crash::Process }
 }
 
 fn slow(millis: u64) -> Latency {

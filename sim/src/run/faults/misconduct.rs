@@ -4,7 +4,7 @@ use crate::nodes::{Fleet, Kind, Mishap};
 use crate::run::fault;
 use cfs_master::model::Phase;
 use cfs_master::wire::opcode::Opcode;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::time::Duration;
 
 /// From now on the node's heartbeat responses are false.

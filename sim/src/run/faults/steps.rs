@@ -1,8 +1,8 @@
 //! Faults that wait for a master's next step of a kind, and how often each step was passed.
 
 use crate::run::crash_point::CrashPoint;
-use crate::world::probe::Verdict;
 use crate::world::HostId;
+use crate::world::probe::Verdict;
 use cfs_master::model::{Phase, Task};
 use cfs_master::state::State;
 use std::collections::BTreeMap;

@@ -1,10 +1,10 @@
 //! Changes of the world while replicas move: what operators set, and what else fills the nodes. They make the
 //! wrong target the tempting one, or the only one.
 
-use super::{founding, Scene};
+use super::{Scene, founding};
 use crate::run::moving::one_of;
 use crate::world::entropy::Stream;
-use cfs_master::internal::plan::autopilot::{record_of, Kept, Lowered};
+use cfs_master::internal::plan::autopilot::{Kept, Lowered, record_of};
 use cfs_master::model::{
     Autopilot, ClusterValue, DataNode, Duty, DutyMode, Hold, MetaNode, QuietKind, Silence, Volume,
 };
@@ -83,7 +83,9 @@ fn node(state: &State, txn: &mut Txn, stream: &mut Stream, addr: &str) -> String
             ..MetaNode::clone(node)
         });
     }
-    format!("{addr}: read-only {rd_only}, rack {rack:?}, limited {is_limited}, a drained disk {is_drained}")
+    format!(
+        "{addr}: read-only {rd_only}, rack {rack:?}, limited {is_limited}, a drained disk {is_drained}"
+    )
 }
 
 /// It gets other zones, or goes from two replicas to three or back.

@@ -7,14 +7,10 @@ use cfs_master::ids::PartitionId;
 use cfs_master::model::{
     Counter, DataPartition, MediaType, MetaPartition, PartitionKind, ReplicaDisk, Volume,
 };
-use cfs_master::plan::placement::{choose, Chosen, Demand};
+use cfs_master::plan::placement::{Chosen, Demand, choose};
 
 fn media(volume: &Volume) -> MediaType {
-    if volume.zone_name.contains("hdd") {
-        MediaType::HDD
-    } else {
-        MediaType::SSD
-    }
+    if volume.zone_name.contains("hdd") { MediaType::HDD } else { MediaType::SSD }
 }
 
 /// Chooses hosts, and judges the choice or the refusal.

@@ -1,10 +1,10 @@
 //! The world of a run: machines, node sets, racks, volumes and their partitions.
 
-use super::{alterations, creation, Scene};
+use super::{Scene, alterations, creation};
 use crate::nodes::{Fleet, Kind};
 use crate::run::options::Options;
 use crate::run::parts::VOLUMES;
-use crate::run::request::{data_replicas, OWNER};
+use crate::run::request::{OWNER, data_replicas};
 use crate::world::entropy::Stream;
 use cfs_master::ids::{NodeId, NodeSetId, VolumeId};
 use cfs_master::limits::{DATA_PARTITION_SIZE_DEFAULT, GIB, GROUP_VERSION, INODE_MAX};

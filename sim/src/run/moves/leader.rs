@@ -1,20 +1,20 @@
 //! One term of a leader: heartbeats, and the loop that carries out moves and leftovers.
 
-use super::wire::Hosts;
 use super::Scene;
+use super::wire::Hosts;
 use crate::nodes::{Call, Heartbeat};
 use cfs_master::internal::marks::Branch;
 use cfs_master::limits::{CHECK_INTERVAL, HEARTBEAT_INTERVAL, MOVES_REST};
 use cfs_master::master::moves::changes::{make_unless_overtaken, peers};
 use cfs_master::master::moves::decisions::Job;
 use cfs_master::master::moves::replica_meta::{forgotten_members, unwanted_member};
-use cfs_master::master::moves::{members, LeftoverKey};
+use cfs_master::master::moves::{LeftoverKey, members};
 use cfs_master::master::reported;
 use cfs_master::model::{Move, PartitionKey, PartitionKind};
-use cfs_master::plan::autopilot::{Senses, ROUND_INTERVAL};
+use cfs_master::plan::autopilot::{ROUND_INTERVAL, Senses};
 use cfs_master::plan::moves::leftover::Step;
 use cfs_master::plan::moves::{AfterAnswer, MoveChange, Next};
-use cfs_master::plan::reports::{apply_data_heartbeat, apply_meta_heartbeat, Change, Repeats};
+use cfs_master::plan::reports::{Change, Repeats, apply_data_heartbeat, apply_meta_heartbeat};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! The records, and the memory of their leader. A commit is applied at once.
 
 use super::Scene;
+use crate::checks::Violation;
 use crate::checks::diff::written;
 use crate::checks::in_flight::InFlight;
-use crate::checks::Violation;
 use crate::run::planning::{Leader, Planning};
 use cfs_master::env::Mono;
 use cfs_master::ids::{Index, Term};
@@ -14,7 +14,7 @@ use cfs_master::model::{Move, Phase};
 use cfs_master::plan::cluster::{Cluster, Moment};
 use cfs_master::plan::rules::Rules;
 use cfs_master::state::{Outcome, State, Txn};
-use cfs_master::wire::reply::{errors, ApiError};
+use cfs_master::wire::reply::{ApiError, errors};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -3,7 +3,7 @@
 use crate::checks::diff::{changes, new, written};
 use crate::checks::ids::{Ids, Space};
 use crate::checks::transitions::{self, Shape};
-use crate::checks::{blame, drains, first_host, replies, Violation};
+use crate::checks::{Violation, blame, drains, first_host, replies};
 use crate::nodes::{Fleet, Kind};
 use cfs_master::model::{DataPartition, MetaPartition, PartitionKind, Volume};
 use cfs_master::state::State;

@@ -1,11 +1,11 @@
 //! Compares what the masters tell operators, clients and nodes with what is.
 
 use crate::checks::agreement::Replicas;
-use crate::checks::diagnosis::{wrong, Truth};
-use crate::checks::{copies, incidents, orders, views, Violation};
+use crate::checks::diagnosis::{Truth, wrong};
+use crate::checks::{Violation, copies, incidents, orders, views};
 use crate::http;
 use crate::nodes::Kind;
-use crate::run::cluster::{master_addr, Cluster};
+use crate::run::cluster::{Cluster, master_addr};
 use crate::run::holdings;
 use ::http::Method;
 use bytes::Bytes;

@@ -1,11 +1,11 @@
 //! The replicas that nodes hold, those that they should hold, and pending work of the masters.
 
+use crate::checks::Violation;
 use crate::checks::agreement::{self, Replica, Replicas};
 use crate::checks::copies;
 use crate::checks::deletions::is_finally_deleted;
 use crate::checks::exemptions::Exemption;
 use crate::checks::waits::{Waits, Work};
-use crate::checks::Violation;
 use crate::nodes::{Fleet, Kind};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Move, PartitionKind, Phase};

@@ -11,7 +11,7 @@ use crate::checks::exemptions::Exemption;
 use crate::checks::ground::Ground;
 use crate::checks::waits::Waits;
 use crate::checks::{
-    autopilot, causes, concurrency, drains, placement, references, slots, Violation,
+    Violation, autopilot, causes, concurrency, drains, placement, references, slots,
 };
 use crate::nodes::Fleet;
 use crate::tally;
@@ -105,7 +105,7 @@ impl Planning {
             let epoch = (epoch, (kind == PartitionKind::Meta).then(|| fleet.disks(addr)[0].used));
             let (addr, (_, since)) = before
                 .remove_entry(addr)
-                .filter(|it| it.1 .0 == epoch)
+                .filter(|it| it.1.0 == epoch)
                 .unwrap_or((addr.to_owned(), (epoch, now)));
             self.view.known.extend((now >= since + KNOWN_AFTER).then(|| addr.clone()));
             self.well.insert(addr, (epoch, since));

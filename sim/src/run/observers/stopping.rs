@@ -4,7 +4,7 @@ use crate::checks::deletions::is_finally_deleted;
 use crate::checks::exemptions::Exemption;
 use crate::checks::stops::judge;
 use crate::http::{self, query};
-use crate::run::cluster::{master_addr, Cluster};
+use crate::run::cluster::{Cluster, master_addr};
 use crate::run::watch::Watch;
 use crate::world::entropy::Stream;
 use ::http::Method;

@@ -1,8 +1,8 @@
 //! A11 in time: a partition whose leader and hosts have stayed as they are for a while is shown so to clients.
 
+use crate::checks::Violation;
 use crate::checks::ground::Ground;
 use crate::checks::views::{self, Truth};
-use crate::checks::Violation;
 use cfs_master::master::Master;
 use cfs_master::model::{PartitionKey, PartitionKind, Volume};
 use serde_json::Value;

@@ -41,7 +41,7 @@ pub fn stated(ground: &Ground<'_>, Leader { live, .. }: &Leader<'_>) -> Vec<Stat
 }
 
 /// The partitions that are to be healed if this node is lost. A queued move of another replica is no excuse.
-fn lacking<'a>(ground: &Ground<'a>, addr: &'a str) -> impl Iterator<Item = PartitionKey> + 'a {
+fn lacking<'a>(ground: &Ground<'a>, addr: &'a str) -> impl Iterator<Item = PartitionKey> + use<'a> {
     let state = ground.state;
     let data = state
         .data_partitions_on(addr)

@@ -1,20 +1,20 @@
 //! Checks that see every step: what masters write to their state stores, and what they send to
 //! storage nodes.
 
+use crate::checks::Violation;
 use crate::checks::audit::{Audit, Exchange};
 use crate::checks::deletions;
 use crate::checks::deletions::is_finally_deleted;
 use crate::checks::durable::Writes;
 use crate::checks::records::{self, Records, Shown};
 use crate::checks::tasks::{self, Tasks};
-use crate::checks::Violation;
 use crate::nodes::{Deletion, Kind};
 use crate::run::caller::Success;
 use crate::run::cluster::Cluster;
-use crate::run::crash_point::{Step, STATE_DIR};
+use crate::run::crash_point::{STATE_DIR, Step};
+use crate::world::HostId;
 use crate::world::memory::Seen as Held;
 use crate::world::probe::Seen;
-use crate::world::HostId;
 use cfs_master::ids::PartitionId;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,10 +89,10 @@ impl Watch {
         let sender = cluster.master(master);
         let leads = sender.as_ref().is_some_and(|master| master.raft().role().leads());
         let mut inner = self.0.lock().expect("lock");
-        if let Some(state) = sender.map(|master| master.state()) {
-            if inner.acted_on.as_ref().is_none_or(|newest| newest.applied < state.applied) {
-                inner.acted_on = Some(state);
-            }
+        if let Some(state) = sender.map(|master| master.state())
+            && inner.acted_on.as_ref().is_none_or(|newest| newest.applied < state.applied)
+        {
+            inner.acted_on = Some(state);
         }
         inner.note(tasks::sent(master, leads));
     }

@@ -1,6 +1,6 @@
 //! O10: the autopilot does nothing until it may, then does what it has advised, and stops when it is done.
 
-use super::desk::{Desk, CHECKED_WITHIN};
+use super::desk::{CHECKED_WITHIN, Desk};
 use super::{Judged, VOLUME};
 use crate::nodes::{Kind, Mishap};
 use cfs_master::internal::plan::fence::APPENDS_CONTINUE;

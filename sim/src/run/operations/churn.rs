@@ -3,10 +3,10 @@
 
 mod acts;
 
-use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
+use super::desk::{Desk, REPORTED_WITHIN};
 use crate::checks::waits::Work;
-use crate::checks::{copies, Violation};
+use crate::checks::{Violation, copies};
 use crate::nodes::{Kind, Write};
 use crate::run::churn::{Act, Churn};
 use cfs_master::ids::PartitionId;

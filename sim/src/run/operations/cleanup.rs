@@ -1,11 +1,11 @@
 //! O13: a cleanup deletes exactly the meta partitions that were frozen and are still empty. The first and the
 //! last one stay, and so many empty ones as were asked for.
 
-use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
+use super::desk::{Desk, REPORTED_WITHIN};
 use crate::nodes::Kind;
 use cfs_master::limits::freeze_after;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 const VOLUME: &str = crate::checks::cluster_state::CLEANED_VOLUME;

@@ -1,14 +1,14 @@
 //! What the operator works with: requests, waiting and verdicts. Times are seconds.
 
 use super::Judged;
+use crate::checks::Violation;
 use crate::checks::incidents::Past;
 use crate::checks::progress;
 use crate::checks::waits::Work;
-use crate::checks::Violation;
 use crate::http;
 use crate::nodes::{Fleet, Kind};
 use crate::run::ambush::Ambush;
-use crate::run::cluster::{client_ip, master_addr, Cluster};
+use crate::run::cluster::{Cluster, client_ip, master_addr};
 use crate::run::crash_point::Step;
 use crate::run::holdings::Agreement;
 use crate::run::observe::Observer;
@@ -16,10 +16,10 @@ use crate::run::options::Options;
 use crate::run::request::{AUTH_KEY, OWNER};
 use crate::run::writer::Writer;
 use crate::tally;
+use crate::world::HostId;
 use crate::world::entropy::Stream;
 use crate::world::probe::Verdict;
 use crate::world::trace::What;
-use crate::world::HostId;
 use crate::world::{Crash, World};
 use ::http::Method;
 use cfs_master::env::Env;

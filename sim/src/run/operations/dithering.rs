@@ -1,8 +1,8 @@
 //! O1 for an operator who changes their mind: a drain is started, paused, resumed and cancelled in any order.
 //! It reports success only for an empty node, a cancel ends every move, and the next drain works.
 
-use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
+use super::desk::{Desk, REPORTED_WITHIN};
 use cfs_master::model::DecommissionStatus;
 use cfs_master::plan::moves::disks::holds_data;
 

@@ -35,7 +35,7 @@ impl Desk {
             3 => {
                 return self
                     .cancel(&drain, &format!("/dataNode/cancelDecommission?addr={addr}"), addr)
-                    .await
+                    .await;
             }
             4 | 5 => {
                 self.pause(&drain, &format!("/dataNode/pauseDecommission?addr={addr}"), addr)
@@ -228,7 +228,7 @@ impl Desk {
             0 => {
                 return self
                     .cancel(&drain, &format!("/disk/cancelDecommission?{place}"), &addr)
-                    .await
+                    .await;
             }
             1 => self.pause(&drain, &format!("/disk/pauseDecommission?{place}"), &addr).await?,
             _ => self.begin(&drain).await?,

@@ -1,12 +1,12 @@
 //! O5: a volume gets data partitions when too few are writable, unless the cluster is frozen.
 //! A full volume is read-only until it is expanded.
 
-use super::desk::{Desk, CAPACITY, CHECKED_WITHIN};
 use super::Judged;
+use super::desk::{CAPACITY, CHECKED_WITHIN, Desk};
 use crate::nodes::Kind;
 use crate::run::request::AUTH_KEY;
 use cfs_master::limits::GIB;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 const GROWING: &str = "growing";
 /// The writable data partitions that a volume is kept at.

@@ -1,10 +1,10 @@
 //! O16: an outage is one incident whose figures are true, and its events outlast their leader.
 
+use super::Judged;
 use super::desk::{Desk, REPORTED_WITHIN};
 use super::truth::HEALTH;
-use super::Judged;
-use crate::checks::incidents::items;
 use crate::checks::Violation;
+use crate::checks::incidents::items;
 use crate::nodes::Kind;
 use crate::world::Crash;
 use serde_json::Value;
@@ -125,9 +125,9 @@ impl Desk {
         self.cluster.kill_master(others[1], Crash::Power);
         self.pass(5).await?;
         let asked = self.now();
-        let it = self.send_to(survivor, &self.env, &[], "/status/masters", String::new()).await
-            ["data"]
-            .take();
+        let it =
+            self.send_to(survivor, &self.env, &[], "/status/masters", String::new()).await["data"]
+                .take();
         let is_true = (&it["Voting"], &it["Needed"]) == (&1.into(), &2.into())
             && others.iter().all(|n| it["Masters"][n]["State"] == "down")
             && it["LastKnown"]["AgeSecs"].as_u64().is_some_and(|secs| ages.contains(&secs));

@@ -1,7 +1,7 @@
 //! O1 for meta nodes: a drain empties and removes its node.
 
-use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
+use super::desk::{Desk, REPORTED_WITHIN};
 use crate::nodes::Kind;
 use serde_json::Value;
 

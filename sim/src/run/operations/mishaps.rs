@@ -1,10 +1,10 @@
 //! Random failures that last, for an operator who follows the advice of `health`.
 
-use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
 use super::Judged;
+use super::desk::{CHECKED_WITHIN, Desk, REPORTED_WITHIN};
 use crate::nodes::{Fleet, Kind};
-use crate::run::advice::{self, Site};
 use crate::run::Cluster;
+use crate::run::advice::{self, Site};
 use cfs_master::state::State;
 use serde_json::Value;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 
 use super::desk::{Desk, REPORTED_WITHIN};
 use super::silence::writable;
-use super::truth::{problems, HEALTH};
+use super::truth::{HEALTH, problems};
 use super::{Judged, VOLUME};
 use crate::nodes::Kind;
 use std::time::Duration;

@@ -1,12 +1,12 @@
 //! O4: a volume is created exactly if enough nodes can take it. Its replicas lie only on those, in the zones
 //! that it asks for, and as the node selector says.
 
-use super::desk::{creation, read_only, Desk, REPORTED_WITHIN};
 use super::Judged;
+use super::desk::{Desk, REPORTED_WITHIN, creation, read_only};
 use crate::checks::incidents::items;
 use crate::nodes::{Kind, NodeView};
 use cfs_master::limits::GIB;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 const PLACED: &str = crate::nodes::EMPTY_VOLUME;

@@ -1,17 +1,17 @@
 //! O17: while an operator does planned work that the master approves, no write of a mount fails.
 
-use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
-use crate::checks::incidents::items;
+use super::desk::{Desk, REPORTED_WITHIN};
 use crate::checks::Violation;
+use crate::checks::incidents::items;
 use crate::nodes::{Damage, Kind};
 use crate::run::cluster::master_addr;
-use crate::run::mount::{Mount, MOUNTS_WITHIN};
+use crate::run::mount::{MOUNTS_WITHIN, Mount};
 use crate::run::request::AUTH_KEY;
 use crate::run::writer::Writer;
+use crate::world::Crash;
 use crate::world::disk::Image;
 use crate::world::entropy::Stream;
-use crate::world::Crash;
 use cfs_master::ids::PartitionId;
 use futures::future::select_all;
 use serde_json::json;

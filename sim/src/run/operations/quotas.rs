@@ -1,9 +1,9 @@
 //! O12: no directory is under two quotas, and the meta nodes block exactly the quotas that are exceeded.
 
-use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
+use super::desk::{Desk, REPORTED_WITHIN};
 use crate::nodes::Kind;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
 

@@ -1,10 +1,10 @@
 //! O2: a scrub blames exactly the damaged replicas, and replaces one only if it is certain.
 
-use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
 use super::Judged;
+use super::desk::{CHECKED_WITHIN, Desk, REPORTED_WITHIN};
 use crate::nodes::{Damage, Kind};
 use crate::run::writer::Writer;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// An extent of two pages that every partition has.

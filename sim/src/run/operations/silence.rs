@@ -1,7 +1,7 @@
 //! O3: a leader that goes silent, and a frozen node, are not mistaken for dead nodes.
 
 use super::desk::{Desk, REPORTED_WITHIN};
-use super::truth::{problems, HEALTH};
+use super::truth::{HEALTH, problems};
 use super::{Judged, VOLUME};
 use crate::nodes::Kind;
 use crate::world::Crash;

@@ -1,15 +1,15 @@
 //! O6 with TLS: the manual's rolling restarts keep the masters together, only a certificate of the right CA and
 //! name has its role, and a port for TLS serves no plaintext.
 
-use super::desk::Desk;
 use super::Judged;
+use super::desk::Desk;
 use crate::checks::model::Role;
 use crate::http;
 use crate::run::certificates::Authority;
 use crate::run::cluster::master_ip;
 use crate::run::crash_point::{HTTP_PORT, TLS_PORT};
 use ::http::Method;
-use cfs_master::env::{tls, Env};
+use cfs_master::env::{Env, tls};
 use serde_json::json;
 use std::time::Duration;
 

@@ -1,12 +1,12 @@
 //! What the nodes hold, and O8: after each chore the cluster is whole, and the masters say so.
 
-use super::desk::{Desk, CHECKED_WITHIN};
+use super::desk::{CHECKED_WITHIN, Desk};
 use super::{Judged, VOLUME};
-use crate::checks::{at_rest, Violation};
+use crate::checks::{Violation, at_rest};
 use crate::nodes::{Kind, NodeView};
 use crate::run::diagnosis;
 use cfs_master::model::Duty;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const HEALTH: &str = "/health?format=json";

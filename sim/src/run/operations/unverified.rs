@@ -1,8 +1,8 @@
 //! O11: a new replica counts for nothing until it has every write. Clients are not sent to it, and
 //! `ok-to-stop` does not rely on it.
 
-use super::desk::Desk;
 use super::Judged;
+use super::desk::Desk;
 use cfs_master::ids::PartitionId;
 use cfs_master::model::PartitionKind;
 use serde_json::Value;

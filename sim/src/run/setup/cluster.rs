@@ -23,7 +23,7 @@ use cfs_master::master::Master;
 use cfs_master::model::PartitionKind;
 use cfs_master::raft;
 use cfs_master::state::State;
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;

@@ -3,7 +3,7 @@
 
 use crate::http;
 use crate::nodes::NodeView;
-use crate::run::cluster::{master_addr, Cluster};
+use crate::run::cluster::{Cluster, master_addr};
 use crate::run::crash_point::STATE_DIR;
 use crate::run::decommissioned;
 use crate::run::history::Op;

@@ -3,7 +3,7 @@
 use super::conditions::Condition;
 use super::options::Options;
 use crate::world::entropy::Stream;
-use crate::world::{running_host, HostId};
+use crate::world::{HostId, running_host};
 use cfs_master::ids::MasterId;
 use cfs_master::limits::GROUP_VERSION;
 use std::sync::{Arc, Mutex};

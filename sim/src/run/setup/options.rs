@@ -577,10 +577,9 @@ mod tests {
                 masters.windows(2).all(|pair| pair[0].at + pair[0].lasts <= pair[1].at),
                 "{options}"
             );
-            assert!(options
-                .faults
-                .iter()
-                .all(|planned| planned.at + planned.lasts < options.length));
+            assert!(
+                options.faults.iter().all(|planned| planned.at + planned.lasts < options.length)
+            );
         }
     }
 }

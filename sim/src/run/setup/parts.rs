@@ -1,6 +1,6 @@
 //! The options of runs that simulate one part of a master: its moves, or its consensus.
 
-use super::options::{small_limits, Options, Profile, BUFFER_BYTES};
+use super::options::{BUFFER_BYTES, Options, Profile, small_limits};
 use crate::nodes::{Kind, Mishap};
 use crate::run::draw::{self, CHANGES};
 use crate::run::fault::{Fault, Loss, Planned, Reach, Target};

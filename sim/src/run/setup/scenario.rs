@@ -211,9 +211,9 @@ mod tests {
 
     #[test]
     fn errors_name_the_line() {
-        assert!(parse("seed 1\nfault 1.0 2.0 {\"nonsense\":1}")
-            .unwrap_err()
-            .starts_with("line 2: "));
+        assert!(
+            parse("seed 1\nfault 1.0 2.0 {\"nonsense\":1}").unwrap_err().starts_with("line 2: ")
+        );
         assert!(parse("# nothing\n").is_err());
     }
 }

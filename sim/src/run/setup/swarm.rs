@@ -72,7 +72,7 @@ pub fn faults(stream: &mut Stream, any: Draw<'_>, bursts: &[Range<Duration>]) ->
     let next = |stream: &mut Stream, kind: Option<&str>| loop {
         match any(stream) {
             Some((fault, lasts)) if kind.is_none_or(|kind| fault.class().1 == kind) => {
-                break (fault, lasts)
+                break (fault, lasts);
             }
             _ => {}
         }

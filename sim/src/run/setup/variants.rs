@@ -5,7 +5,7 @@ use crate::nodes::Mishap;
 use crate::run::draw::{self, CHANGES};
 use crate::run::fault::{Fault, Planned, Target};
 use crate::run::history::Op;
-use crate::run::options::{Disaster, Options, Profile, BUFFER_BYTES, QUIET_START, WRITES_AT_WORST};
+use crate::run::options::{BUFFER_BYTES, Disaster, Options, Profile, QUIET_START, WRITES_AT_WORST};
 use crate::run::routes;
 use crate::run::workload::{self, Step};
 use crate::world::entropy::Stream;

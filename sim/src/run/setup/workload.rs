@@ -131,11 +131,7 @@ impl Mine {
 
     /// One of them, which the client deletes.
     fn lose(of: &mut Vec<String>, n: usize, are_shared: bool) -> String {
-        if are_shared {
-            of[n].clone()
-        } else {
-            of.swap_remove(n)
-        }
+        if are_shared { of[n].clone() } else { of.swap_remove(n) }
     }
 }
 
@@ -207,11 +203,7 @@ fn choose(stream: &mut Stream, client: usize, mine: &mut Mine) -> Vec<Op> {
 
 /// A change, and in most cases a read of its result, perhaps at another master.
 fn then_look(stream: &mut Stream, change: Op, look: Op) -> Vec<Op> {
-    if stream.chance(700) {
-        vec![change, look]
-    } else {
-        vec![change]
-    }
+    if stream.chance(700) { vec![change, look] } else { vec![change] }
 }
 
 /// What an operator does by mistake, and takes back: a partition is discarded, a data node gets

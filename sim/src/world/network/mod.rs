@@ -14,7 +14,7 @@ mod stream;
 use super::trace::What;
 use super::{HostId, Shared};
 use link::{Link, RESEND_FIRST, RESEND_MAX, SYN_GIVES_UP, SYN_RETRIES_SECS};
-use pipe::{Pipe, Segment, BUFFER_BYTES};
+use pipe::{BUFFER_BYTES, Pipe, Segment};
 use rustc_hash::FxHashMap;
 pub use seam::NetOf;
 use std::collections::{BTreeMap, VecDeque};

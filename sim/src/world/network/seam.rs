@@ -1,17 +1,17 @@
 //! The network as the program of one host sees it.
 
+use super::super::HostId;
 use super::super::memory;
 use super::super::trace::What;
-use super::super::HostId;
-use super::{refused, timed_out, Bound, Net};
+use super::{Bound, Net, refused, timed_out};
 use cfs_master::env::{BoxFuture, Clock, Listener, Mono, Network, Stream as EnvStream};
 use std::collections::VecDeque;
-use std::future::{poll_fn, Future};
+use std::future::{Future, poll_fn};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 /// EMFILE.

@@ -2,14 +2,14 @@
 
 use super::super::memory;
 use super::super::probe::{Place, Point, Verdict};
-use super::super::trace::{hash_bytes, What};
+use super::super::trace::{What, hash_bytes};
 use super::{EndState, Net};
 use cfs_master::env::Io;
 use cfs_master::internal::wire::{opcode::Opcode, packet::MAGIC};
 use std::io;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 

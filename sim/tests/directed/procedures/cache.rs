@@ -3,7 +3,7 @@
 use cfs_sim::nodes::Helper;
 use cfs_sim::run::operations::desk::Desk;
 use cfs_sim::run::operations::{Judged, VOLUME};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::net::IpAddr;
 
 pub async fn cache(desk: &mut Desk) -> Judged {

@@ -2,8 +2,8 @@
 
 use cfs_master::limits::GIB;
 use cfs_sim::nodes::Kind;
-use cfs_sim::run::operations::desk::{Desk, CHECKED_WITHIN};
 use cfs_sim::run::operations::Judged;
+use cfs_sim::run::operations::desk::{CHECKED_WITHIN, Desk};
 use serde_json::json;
 
 const GROWING: &str = "growing";

@@ -2,7 +2,7 @@
 
 use cfs_master::model::{BalancePlan, PartitionKind};
 use cfs_sim::nodes::Kind;
-use cfs_sim::run::operations::desk::{read_only, Desk, CHECKED_WITHIN, REPORTED_WITHIN};
+use cfs_sim::run::operations::desk::{CHECKED_WITHIN, Desk, REPORTED_WITHIN, read_only};
 use cfs_sim::run::operations::{Judged, VOLUME};
 use serde_json::Value;
 

@@ -2,8 +2,8 @@
 
 use cfs_master::limits::{GIB, NODE_TIMEOUT};
 use cfs_sim::nodes::Kind;
-use cfs_sim::run::operations::desk::{read_only, Desk, REPORTED_WITHIN};
 use cfs_sim::run::operations::Judged;
+use cfs_sim::run::operations::desk::{Desk, REPORTED_WITHIN, read_only};
 use serde_json::json;
 
 const SPREAD: &str = cfs_sim::nodes::EMPTY_VOLUME;

@@ -2,9 +2,9 @@
 
 use cfs_master::model::Duty;
 use cfs_master::wire::opcode::Opcode;
-use cfs_sim::nodes::{Kind, Mishap, EMPTY_VOLUME as PLACED};
-use cfs_sim::run::operations::desk::{read_only, Desk, CHECKED_WITHIN, REPORTED_WITHIN};
-use cfs_sim::run::operations::{Judged, AUTH_KEY};
+use cfs_sim::nodes::{EMPTY_VOLUME as PLACED, Kind, Mishap};
+use cfs_sim::run::operations::desk::{CHECKED_WITHIN, Desk, REPORTED_WITHIN, read_only};
+use cfs_sim::run::operations::{AUTH_KEY, Judged};
 use serde_json::json;
 use std::collections::BTreeSet;
 

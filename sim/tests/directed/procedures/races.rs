@@ -1,7 +1,7 @@
 //! Of concurrent requests that exclude each other, exactly one succeeds.
 
-use cfs_sim::run::operations::desk::{creation, Desk, RACES};
 use cfs_sim::run::operations::Judged;
+use cfs_sim::run::operations::desk::{Desk, RACES, creation};
 use serde_json::json;
 
 pub async fn race(desk: &mut Desk) -> Judged {

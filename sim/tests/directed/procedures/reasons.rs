@@ -1,9 +1,9 @@
 //! `why` names the cause that makes a partition read-only, and no other.
 
 use cfs_sim::nodes::Kind;
-use cfs_sim::run::operations::desk::{read_only, Desk};
+use cfs_sim::run::operations::desk::{Desk, read_only};
 use cfs_sim::run::operations::{Judged, VOLUME};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 pub async fn explain(desk: &mut Desk) -> Judged {
     let mut all = Vec::from_iter(desk.holders(Kind::Data, VOLUME));

@@ -1,7 +1,7 @@
 //! A wrong number of replicas is corrected if, and only if, that is enabled.
 
 use cfs_sim::nodes::Kind;
-use cfs_sim::run::operations::desk::{Desk, CHECKED_WITHIN};
+use cfs_sim::run::operations::desk::{CHECKED_WITHIN, Desk};
 use cfs_sim::run::operations::{Judged, VOLUME};
 
 pub async fn repair_replicas(desk: &mut Desk) -> Judged {

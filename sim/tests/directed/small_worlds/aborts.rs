@@ -2,7 +2,7 @@
 
 use super::choices::for_all;
 use crate::scrub::{found, scrub};
-use crate::support::partition::{on_single_master, AGED};
+use crate::support::partition::{AGED, on_single_master};
 use crate::support::reply;
 use cfs_master::model::{Ending, Phase};
 use cfs_sim::nodes::{Damage, Kind, Write};

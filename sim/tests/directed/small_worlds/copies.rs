@@ -1,12 +1,12 @@
 //! A copy is complete and durable before the old replica is gone.
 
 use super::choices::for_all;
-use crate::support::partition::{on_single_master, OnPartition, AGED};
+use crate::support::partition::{AGED, OnPartition, on_single_master};
 use crate::support::reply;
 use cfs_master::model::{Ending, Phase};
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Harm, Kind, Write};
-use serde_json::{json, Map};
+use serde_json::{Map, json};
 
 /// The first host's own repair can bring any extents before the master asks for them.
 #[test]

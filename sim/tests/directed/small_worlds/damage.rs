@@ -3,7 +3,7 @@
 use super::choices::all;
 use crate::scrub::ended;
 use crate::support::led;
-use crate::support::partition::{on_single_master, OnPartition};
+use crate::support::partition::{OnPartition, on_single_master};
 use cfs_master::ids::PartitionId;
 use cfs_master::internal::plan::corrupt::Corrupt;
 use cfs_master::model::{Finding, FindingKind};

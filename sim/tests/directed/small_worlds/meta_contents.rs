@@ -2,7 +2,7 @@
 
 use super::choices::all;
 use crate::scrub::ended;
-use crate::support::partition::{on_single_master, OnPartition};
+use crate::support::partition::{OnPartition, on_single_master};
 use cfs_sim::nodes::Kind;
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cfs_master::env::Env;
 use cfs_master::state::State;
 use cfs_sim::http;
-use cfs_sim::run::{master_addr, Cluster};
+use cfs_sim::run::{Cluster, master_addr};
 use cfs_sim::world::World;
 use serde_json::Value;
 use std::net::IpAddr;

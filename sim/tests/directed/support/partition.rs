@@ -1,14 +1,14 @@
 //! A calm cluster with a volume, and one data partition of it that a test works on.
 
-use super::{done, led, visitor, SEC};
+use super::{SEC, done, led, visitor};
 use cfs_master::env::{Env, Purpose};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Move, PartitionKey, PartitionKind, PastMove, Phase};
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::checks::copies;
 use cfs_sim::nodes::{Kind, Write};
-use cfs_sim::run::options::Options;
 use cfs_sim::run::Cluster;
+use cfs_sim::run::options::Options;
 use cfs_sim::world::{self, Crash};
 use serde_json::{Map, Value};
 use std::future::Future;

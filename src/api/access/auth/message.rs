@@ -2,10 +2,10 @@
 //! MD5 sum and the payload. The sum covers all three, with its own bytes zero. Pure.
 
 use crate::go;
-use aes::cipher::{BlockDecrypt, BlockEncrypt, KeyInit};
+use aes::cipher::{BlockCipherDecrypt, BlockCipherEncrypt, KeyInit};
 use aes::{Aes128, Aes192, Aes256, Block};
-use base64::engine::general_purpose::STANDARD;
 use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use md5::{Digest, Md5};
 
 const BLOCK: usize = 16;
@@ -69,7 +69,7 @@ pub fn encode(payload: &[u8], key: &[u8], random: u64, iv: [u8; BLOCK]) -> Resul
 
     let mut out = iv.to_vec();
     let mut before = iv;
-    for chunk in text.chunks_exact(BLOCK) {
+    for chunk in text.as_chunks::<BLOCK>().0 {
         let mut block = xor(chunk, before);
         cipher.encrypt(&mut block);
         before = block.into();

@@ -13,13 +13,13 @@ use crate::api::route::Ticket as Needed;
 use crate::env::{Env, Purpose};
 use crate::go;
 use crate::go::json::Object;
-use crate::wire::reply::{code, errors, ApiError};
+use crate::wire::reply::{ApiError, code, errors};
 use axum::body::Body;
-use base64::engine::general_purpose::STANDARD;
 use base64::Engine;
-use http::header::{CONTENT_TYPE, HOST};
+use base64::engine::general_purpose::STANDARD;
 use http::Request;
-use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
+use http::header::{CONTENT_TYPE, HOST};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use ticket::{Ticket, TicketError};
@@ -142,7 +142,11 @@ impl AuthNodes<'_> {
             for host in self.hosts {
                 match self.post(host, &form).await {
                     Ok(reply) => return ticket_of(&reply, &key, client, now),
-                    Err(error) => last = format!("Request authnode: getReply error, url(http://{host}/client/getticket) err({error})"),
+                    Err(error) => {
+                        last = format!(
+                            "Request authnode: getReply error, url(http://{host}/client/getticket) err({error})"
+                        )
+                    }
                 }
             }
             self.env.sleep(AUTH_RETRY_PAUSE).await;
@@ -189,11 +193,7 @@ fn check_client(client: &str) -> Result<(), String> {
     let good = client.len() <= 21
         && client.starts_with(|c: char| c.is_ascii_alphabetic())
         && client.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
-    if good {
-        Ok(())
-    } else {
-        Err(format!("clientID invalid format [{client}]"))
-    }
+    if good { Ok(()) } else { Err(format!("clientID invalid format [{client}]")) }
 }
 
 /// The ticket in an auth node's reply to the request that was made at `asked` (unix seconds).
@@ -311,7 +311,7 @@ fn asked_at(verifier: &str, session_key: &[u8], now: i64) -> Result<i64, String>
 
 #[cfg(test)]
 mod tests {
-    use super::ticket::tests::{sealed, SERVICE_KEY, SESSION_KEY};
+    use super::ticket::tests::{SERVICE_KEY, SESSION_KEY, sealed};
     use super::*;
 
     #[test]
@@ -323,7 +323,10 @@ mod tests {
             of_json("x"),
             "json unmarshal authIDKey failed invalid character 'x' looking for beginning of value"
         );
-        assert_eq!(of_json("5"), "json unmarshal authIDKey failed json: cannot unmarshal number into Go value of type proto.AuthIDKey");
+        assert_eq!(
+            of_json("5"),
+            "json unmarshal authIDKey failed json: cannot unmarshal number into Go value of type proto.AuthIDKey"
+        );
         let field = "json unmarshal authIDKey failed json: cannot unmarshal number into Go struct field AuthIDKey.id of type string";
         assert_eq!(of_json(r#"{"id":5}"#), field);
         assert_eq!(of_json("{}"), "clientID invalid format []");

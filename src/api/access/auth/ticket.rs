@@ -154,8 +154,8 @@ fn is_volume(part: &str) -> bool {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use base64::engine::general_purpose::STANDARD;
     use base64::Engine;
+    use base64::engine::general_purpose::STANDARD;
 
     pub const SERVICE_KEY: &[u8] = b"0123456789abcdef";
     pub const SESSION_KEY: &[u8] = b"abcdefghijklmnopqrstuvwxyz012345";
@@ -205,7 +205,10 @@ pub(super) mod tests {
         assert_eq!(opened(r#"{"NoneOwnerVOL":["*:vol1:*"]}"#).allows_volume("vol1"), Ok(()));
         let error =
             opened(r#"{"OwnerVOL":["*:vol2:*"]}"#).allows_volume("vol1").unwrap_err().to_string();
-        assert_eq!(error, "CheckVOLAccessCaps failed: checkTicketCaps failed: no permission to access NoneOwnerVOL");
+        assert_eq!(
+            error,
+            "CheckVOLAccessCaps failed: checkTicketCaps failed: no permission to access NoneOwnerVOL"
+        );
         let error = opened(r#"{"API":["*:*:*"],"OwnerVOL":["*:v:*"]}"#)
             .allows_api("master:createvol")
             .unwrap_err()

@@ -6,7 +6,7 @@ use crate::api::request::Ctx;
 use crate::go;
 use crate::master;
 use crate::model::ClusterValue;
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 use std::collections::BTreeMap;
 
 /// A parameter of `/admin/setConfig`: sets the field to it if it is there, and shows the field.
@@ -53,11 +53,7 @@ pub async fn set_config(ctx: Ctx) -> Result<Reply, ApiError> {
         let high = p.value_or("metaNodeMemoryHighPer", c.meta_node_memory_high_per)?;
         if low >= high {
             let text = |share: f64| {
-                if share.is_infinite() {
-                    go::text::float(share)
-                } else {
-                    format!("{share:.6}")
-                }
+                if share.is_infinite() { go::text::float(share) } else { format!("{share:.6}") }
             };
             return Err(ApiError::param(format!(
                 "metaNodeMemoryLowPer({}) >= metaNodeMemoryHighPer({})",

@@ -1,7 +1,7 @@
 //! `/admin/setNodeInfo` and `/admin/getNodeInfo`.
 
 use crate::api::handlers::racks;
-use crate::api::handlers::topology::{selectors, SELECTORS};
+use crate::api::handlers::topology::{SELECTORS, selectors};
 use crate::api::params::{Params, Value};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
@@ -9,7 +9,7 @@ use crate::go;
 use crate::go::duration;
 use crate::master;
 use crate::model::{ClusterValue, MediaType};
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 use std::collections::BTreeMap;
 
 /// A shorter backup time-out is raised to this. Meant as seconds by v3.5.3, used as nanoseconds.

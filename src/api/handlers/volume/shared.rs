@@ -35,11 +35,7 @@ pub const ATTRIBUTES: &[Input] = &{
 /// creates a volume.
 pub fn set_attributes(p: &Params, volume: &mut Volume, creating: bool) -> Result<(), ApiError> {
     fn read<T: Value + Default>(p: &Params, key: &str, creating: bool) -> Result<T, ApiError> {
-        if creating {
-            p.valid_or(key, T::default())
-        } else {
-            p.arg(key)
-        }
+        if creating { p.valid_or(key, T::default()) } else { p.arg(key) }
     }
     for Attribute { param, place, .. } in Volume::ATTRIBUTES.iter().filter(|a| p.has(a.param)) {
         match place {

@@ -9,9 +9,9 @@ use crate::go::number::parse_int;
 use crate::limits::GIB;
 use crate::model::{ClassQuota, StorageClass, Volume, VolumeType};
 use crate::plan::autopilot::Lowered;
-use crate::plan::storage_class::{class_name, class_names, CLASS_NUMBERS};
+use crate::plan::storage_class::{CLASS_NUMBERS, class_name, class_names};
 use crate::state::State;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use md5::{Digest, Md5};
 use std::collections::BTreeSet;
 
@@ -62,7 +62,7 @@ pub fn wanted(p: &Params, state: &State, present: &Volume) -> Result<Volume, Api
         (None, None) => {}
         _ => {
             return Err(ApiError::no_key("dpSelectorName or dpSelectorParm")
-                .more("specify both or neither"))
+                .more("specify both or neither"));
         }
     }
     let class = p.valid_or("volStorageClass", v.vol_storage_class.0).map(StorageClass);
@@ -438,9 +438,11 @@ mod tests {
             );
         }
         let deleted = Volume { status: VolumeStatus::MARK_DELETE, ..present };
-        assert!(refused(&deleted, "x")
-            .text()
-            .ends_with("err:vol not exists; volume \"vol1\" is being deleted"));
+        assert!(
+            refused(&deleted, "x")
+                .text()
+                .ends_with("err:vol not exists; volume \"vol1\" is being deleted")
+        );
     }
 
     #[test]

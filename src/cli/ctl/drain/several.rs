@@ -1,6 +1,6 @@
 //! Drains a machine, a rack or a zone: all its storage nodes at once.
 
-use super::{is_open, Options, Source};
+use super::{Options, Source, is_open};
 use crate::cli::ctl::node::{find, for_each};
 use crate::cli::ctl::output::note;
 use crate::cli::ctl::request::to;
@@ -34,7 +34,9 @@ pub async fn start(ctl: &Ctl, addrs: &[String], options: &Options) -> Outcome {
             .map_err(|why| format!("{}: {}", it.node.addr, why.text))?;
     }
     if nodes.iter().filter(|it| it.node.kind == "data").count() > 1 && !options.pause {
-        note("Each node is previewed by itself: replicas shown going to another of these nodes go elsewhere.");
+        note(
+            "Each node is previewed by itself: replicas shown going to another of these nodes go elsewhere.",
+        );
     }
     let of_data = Options { wait: false, to: None, ..*options };
     let of_meta = Options { verify_full: false, force_raft: false, to: None, ..of_data };

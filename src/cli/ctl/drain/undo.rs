@@ -1,6 +1,6 @@
 //! Returns a drained node or disk to service. Each takes several requests, and can be repeated if one fails.
 
-use super::{is_open, Source};
+use super::{Source, is_open};
 use crate::cli::ctl::node::find;
 use crate::cli::ctl::request::to;
 use crate::cli::ctl::{Ctl, Outcome};
@@ -79,7 +79,7 @@ pub async fn disk(ctl: &Ctl, node: &NodeDetails, disk: &DiskRow) -> Outcome {
         "broken" => {
             return Err(format!(
                 "{name} is still reported as broken: replace it, and restart the node"
-            ))
+            ));
         }
         _ => (format!("Let {name} accept replicas again."), "/disk/recommission"),
     };

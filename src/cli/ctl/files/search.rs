@@ -130,9 +130,8 @@ impl Wanted {
     fn effect_of(&self, key: &Key) -> Option<Effect> {
         let offsets = self.extents.get(&(key.partition_id, key.extent_id)).into_iter().flatten();
         let reached = offsets.filter(|it| **it < key.extent_offset.saturating_add(key.size));
-        let found =
-            reached
-                .map(|it| if *it < key.extent_offset { Effect::Suspect } else { Effect::Differs });
+        let found = reached
+            .map(|it| if *it < key.extent_offset { Effect::Suspect } else { Effect::Differs });
         found.chain(self.data.get(&key.partition_id).copied()).max()
     }
 }

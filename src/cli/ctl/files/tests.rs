@@ -1,6 +1,6 @@
 use super::*;
 use cfs_master::wire::opcode::Opcode;
-use cfs_master::wire::packet::{Header, Packet, HEADER_LEN};
+use cfs_master::wire::packet::{HEADER_LEN, Header, Packet};
 use cfs_master::wire::result_code::ResultCode;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -19,7 +19,9 @@ impl<'a> Hook<'a> {
             if let Some(word) =
                 words.iter().find(|it| it.contains(placeholder) && *it != placeholder)
             {
-                return Err(format!("{placeholder} must be an argument of its own, not part of {word:?}; a script can read {variable}"));
+                return Err(format!(
+                    "{placeholder} must be an argument of its own, not part of {word:?}; a script can read {variable}"
+                ));
             }
         }
         let (program, arguments) = words.split_first().ok_or("specify the command after --")?;

@@ -1,8 +1,8 @@
 //! `cfs-master ctl volume create` and `set`.
 
 use crate::cli::arguments;
-use crate::cli::ctl::progress::{follow, Poll};
-use crate::cli::ctl::request::{to, Request};
+use crate::cli::ctl::progress::{Poll, follow};
+use crate::cli::ctl::request::{Request, to};
 use crate::cli::ctl::small_disks;
 use crate::cli::ctl::{Ctl, Outcome};
 use cfs_master::api::{auth_key, table};

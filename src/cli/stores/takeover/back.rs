@@ -1,10 +1,10 @@
 //! From cfs-master back to the Go master. It needs no running master.
 
-use super::agreement::{next, Peer, Step};
+use super::agreement::{Peer, Step, next};
 use super::directories::{self, at, has_store, is_retired};
 use super::offers::{self, Key, Offer};
 use super::site::Site;
-use super::{once_stopped, Awaited, GO_RESPONDS_WITHIN};
+use super::{Awaited, GO_RESPONDS_WITHIN, once_stopped};
 use crate::cli::preflight::ROLLED_BACK;
 use crate::cli::stores::source::state_of;
 use bytes::Bytes;
@@ -12,8 +12,8 @@ use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Env, View, Whom};
 use cfs_master::ids::Index;
-use cfs_master::internal::raft::Tail;
 use cfs_master::internal::Quorum;
+use cfs_master::internal::raft::Tail;
 use cfs_master::model::key::MEMBERSHIP;
 use cfs_master::model::{Mode, Phase};
 use cfs_master::nodes::go_master;
@@ -52,7 +52,9 @@ pub(super) async fn roll_back(site: &Site, lost: &[String]) -> Result<(), String
                     .into(),
             );
         } else if !new.join(ROLLED_BACK).exists() {
-            println!("No takeover has retired this Go store. If cfs-master runs on an import of it, use cfs-master export instead.");
+            println!(
+                "No takeover has retired this Go store. If cfs-master runs on an import of it, use cfs-master export instead."
+            );
         } else {
             println!("{DONE}");
         }
@@ -94,7 +96,9 @@ fn warn_of_damage(state: &State) {
         let certain = damage.findings.iter().filter(|it| it.certain);
         for node in BTreeSet::from_iter(certain.flat_map(|it| &it.nodes)) {
             let node = printable(node);
-            println!("warning: the replica of data partition {id} on {node} is damaged, and Go masters do not hide it from clients: cfs-cli datapartition decommission {node} {id}");
+            println!(
+                "warning: the replica of data partition {id} on {node} is damaged, and Go masters do not hide it from clients: cfs-cli datapartition decommission {node} {id}"
+            );
         }
     }
 }
@@ -140,7 +144,10 @@ fn own_offer(site: &Site, mut state: State) -> Result<Offer, String> {
     };
     offer.end = Some((term, index));
     let Some(commands) = commands.filter(|_| state.check_seal().is_ok()) else {
-        let why = format!("the store of {} is damaged: start the masters to repair it, or roll back the others --without it", site.new.own_addr());
+        let why = format!(
+            "the store of {} is damaged: start the masters to repair it, or roll back the others --without it",
+            site.new.own_addr()
+        );
         return Ok(Offer { obstacle: Some(why), ..offer });
     };
     state.apply_all(&commands);
@@ -214,7 +221,7 @@ async fn agree(
                         _ => {
                             return Err(format!(
                                 "{addr} did not send its records: repeat this command"
-                            ))
+                            ));
                         }
                     },
                     None => mine.records,

@@ -9,7 +9,7 @@ use crate::cli::stores::source::{full, state_of};
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::tokio::production;
 use cfs_master::ids::Index;
-use cfs_master::inspect::{missing_upgrades, Catalog, Inventory, Source, RATE_DEFAULT};
+use cfs_master::inspect::{Catalog, Inventory, RATE_DEFAULT, Source, missing_upgrades};
 use cfs_master::internal::wire::reply::{abridged, printable};
 use cfs_master::nodes::go_master;
 use cfs_master::state::State;
@@ -62,7 +62,9 @@ pub(super) async fn rehearse(site: &Site, overrides: Overrides) -> Result<(), St
     }
     let [file, store, wal] =
         [&site.new_file, &site.new.store_dir, &site.new.wal_dir].map(|it| it.display());
-    println!("This master is ready, and nothing was changed. A takeover will use {file}, {store} and {wal}.");
+    println!(
+        "This master is ready, and nothing was changed. A takeover will use {file}, {store} and {wal}."
+    );
     Ok(())
 }
 
@@ -156,7 +158,9 @@ pub(super) async fn check_machine(site: &Site) -> Result<(), String> {
     let is_marked = |name| new.store_dir.join(name).exists();
     let is_used = has_store(&new.wal_dir) || (has_store(&new.store_dir) && !is_marked(TAKING_OVER));
     if is_used && !is_marked(ROLLED_BACK) {
-        return Err(format!("the directories in {file} belong to a master already, but the Go store is not retired: compare them with cfs-master check STORE_DIR, and remove the new ones if they are outdated"));
+        return Err(format!(
+            "the directories in {file} belong to a master already, but the Go store is not retired: compare them with cfs-master check STORE_DIR, and remove the new ones if they are outdated"
+        ));
     }
     if let Some(why) =
         site.new_file.parent().filter(|_| !site.new_file.exists()).and_then(preflight::why_unusable)
@@ -197,7 +201,10 @@ pub(super) fn compare(served: &Catalog, now: &Inventory) -> Result<(), String> {
     let (before, index) = (Inventory::served(served), served.applied());
     match before.differences(now) {
         none if none.is_empty() => {
-            println!("All {} nodes, volumes and partitions are as the Go leader served them at index {index}.", before.count());
+            println!(
+                "All {} nodes, volumes and partitions are as the Go leader served them at index {index}.",
+                before.count()
+            );
             Ok(())
         }
         some => Err(format!(

@@ -2,13 +2,13 @@
 //! repeated, because the Go master may have run again.
 
 use super::check::{
-    check_cluster, check_machine, check_peers, check_records, compare, go_leader,
-    unreadable_leader, Overrides,
+    Overrides, check_cluster, check_machine, check_peers, check_records, compare, go_leader,
+    unreadable_leader,
 };
 use super::directories::{self, has_store, is_retired};
 use super::peers::{self, are_quorum, go_masters};
 use super::site::Site;
-use super::{held, once_stopped, room, Awaited, GO_RESPONDS_WITHIN, POLL_INTERVAL};
+use super::{Awaited, GO_RESPONDS_WITHIN, POLL_INTERVAL, held, once_stopped, room};
 use crate::cli::preflight::{ROLLED_BACK, TAKING_OVER};
 use crate::cli::stores::import::imported;
 use crate::cli::stores::source::full;
@@ -17,7 +17,7 @@ use cfs_master::config::Config;
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Env, Listener};
-use cfs_master::inspect::{Catalog, Inventory, Source, RATE_DEFAULT};
+use cfs_master::inspect::{Catalog, Inventory, RATE_DEFAULT, Source};
 use cfs_master::nodes::go_master::{self, Read};
 use futures::future::join_all;
 use std::path::Path;
@@ -56,7 +56,9 @@ pub(super) async fn take_over(site: Site, overrides: Overrides) -> Result<Ready,
             why = follow(&site, &mut served, overrides) => return Err(why),
             never = peers::announce(&site, ready) => match never {},
         };
-        println!("Holding requests. After SIGTERM, a Go master needs 10 s or more to exit; SIGKILL is safe.");
+        println!(
+            "Holding requests. After SIGTERM, a Go master needs 10 s or more to exit; SIGKILL is safe."
+        );
         env = held::during(import(&site), env, listener).await.map_err(|why| format!("{why}. Correct this and repeat the command, or start this Go master and run takeover --back on the others"))?;
         tokio::spawn(verify(site.new.own_addr().to_owned(), served));
     } else if new.join(ROLLED_BACK).exists() {
@@ -70,7 +72,9 @@ pub(super) async fn take_over(site: Site, overrides: Overrides) -> Result<Ready,
         ));
     }
     directories::remove(&new.join(TAKING_OVER))?;
-    println!("Starting the master. Its group forms once every Go master has been taken over. After a restart, run this same command.");
+    println!(
+        "Starting the master. Its group forms once every Go master has been taken over. After a restart, run this same command."
+    );
     Ok(Ready { env, config: site.new, config_text: site.new_text })
 }
 
@@ -124,10 +128,10 @@ async fn follow(site: &Site, served: &mut Option<Catalog>, overrides: Overrides)
         if let Some(why) = room::check(site).err().filter(|_| !overrides.obstacles) {
             return why;
         }
-        if let Ok(catalog) = Catalog::read(&mut source).await {
-            if let Err(why) = check_peers(site, served.insert(catalog)) {
-                return why;
-            }
+        if let Ok(catalog) = Catalog::read(&mut source).await
+            && let Err(why) = check_peers(site, served.insert(catalog))
+        {
+            return why;
         }
     }
 }

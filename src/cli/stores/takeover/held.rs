@@ -5,7 +5,7 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use memchr::memmem::find;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::future::{ready, Future};
+use std::future::{Future, ready};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;

@@ -37,7 +37,7 @@ pub(super) async fn listen(env: &Env, site: &Site) -> Result<Box<dyn Listener>, 
 }
 
 pub(super) async fn announce(site: &Site, listener: Option<Box<dyn Listener>>) -> Infallible {
-    let Some(mut listener) = listener else { return std::future::pending().await };
+    let Some(mut listener) = listener else { std::future::pending::<!>().await };
     loop {
         match listener.accept().await {
             // The name fits into the socket's buffer.

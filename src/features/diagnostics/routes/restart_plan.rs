@@ -11,7 +11,7 @@ use crate::master::instance;
 use crate::model::PartitionKind;
 use crate::plan::cluster::Cluster;
 use crate::view::masters::MasterView;
-use crate::view::restart::{Process, Step, MASTER};
+use crate::view::restart::{MASTER, Process, Step};
 use crate::wire::reply::ApiError;
 use cfs_master_base::quorum::Quorum;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::plan::moves::reservations::small_nodes;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 
 pub(super) async fn small_disks(ctx: Ctx) -> Result<Reply, ApiError> {
     let (moment, reports) = (ctx.master.moment(), ctx.master.reports());

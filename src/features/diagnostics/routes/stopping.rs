@@ -7,11 +7,11 @@ use crate::api::request::Ctx;
 use crate::features::diagnostics::rules::stops;
 use crate::features::diagnostics::rules::takers::{beyond_help, takers};
 use crate::features::diagnostics::run;
-use crate::features::diagnostics::views::{voters_without, BlockedView, RestartView, StopView};
+use crate::features::diagnostics::views::{BlockedView, RestartView, StopView, voters_without};
 use crate::master::masters::silent_from_now;
 use crate::plan::writes::with_unknown_host;
 use crate::state::State;
-use crate::wire::reply::{printable, ApiError};
+use crate::wire::reply::{ApiError, printable};
 use cfs_master_base::quorum::Quorum;
 
 /// `/okToStop`: of several addresses, separated by commas, and a rack or zone, all at the same time.
@@ -61,13 +61,7 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     let pairs_may_stall = ctx.form()?.bool_val_or("allowStalls", false)?;
     let stopping: Vec<&str> = addrs.iter().map(String::as_str).collect();
     let has_master = master.members().iter().any(|it| addrs.contains(&it.addr));
-    let masters = async {
-        if has_master {
-            silent_from_now(master).await
-        } else {
-            Vec::new()
-        }
-    };
+    let masters = async { if has_master { silent_from_now(master).await } else { Vec::new() } };
     let (failed, silent_masters) =
         futures::future::join(run::hear_witnesses(master, &stopping), masters).await;
     let down = failed.keys().map(|(_, addr)| addr).chain(&silent_masters).map(String::as_str);

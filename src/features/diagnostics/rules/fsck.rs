@@ -7,7 +7,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
 use crate::plan::corrupt::Corrupt;
 use crate::plan::life::Life;
-use crate::plan::partition::{leader, lives, Findings, Found, Partition};
+use crate::plan::partition::{Findings, Found, Partition, leader, lives};
 use crate::plan::strays::{self, Stray};
 use crate::state::State;
 use crate::wire::peer::Peer;
@@ -185,7 +185,7 @@ fn strays(cluster: &Cluster<'_>) -> Vec<Mismatch> {
 mod tests {
     use super::*;
     use crate::plan::data_partition;
-    use crate::plan::world::{data_addr, data_heartbeat, data_report, World};
+    use crate::plan::world::{World, data_addr, data_heartbeat, data_report};
     use imbl::OrdMap;
 
     #[test]

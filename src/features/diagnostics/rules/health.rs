@@ -22,7 +22,7 @@ pub(crate) use {
 use crate::ids::VolumeId;
 use crate::model::PartitionKey;
 use crate::model::{PartitionKind, Phase, QuietKind, Silence};
-use crate::plan::autopilot::{record_of, Status};
+use crate::plan::autopilot::{Status, record_of};
 use crate::plan::cluster::Cluster;
 
 use crate::plan::liveness::Liveness;
@@ -413,7 +413,7 @@ fn restored(cluster: &Cluster<'_>) -> Option<Symptom> {
 mod tests {
     use super::*;
     use crate::plan::data_partition::check_volume;
-    use crate::plan::world::{data_addr, data_heartbeat, World};
+    use crate::plan::world::{World, data_addr, data_heartbeat};
     use std::sync::Arc;
 
     fn codes(world: &mut World) -> Vec<(&'static str, usize, Option<u64>)> {

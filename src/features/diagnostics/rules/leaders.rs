@@ -4,7 +4,7 @@ use crate::ids::PartitionId;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
-use crate::plan::partition::{leader, live_hosts, Partition};
+use crate::plan::partition::{Partition, leader, live_hosts};
 use crate::plan::reports::NodeKey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -111,7 +111,7 @@ fn look<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> Optio
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{data_addr, World};
+    use crate::plan::world::{World, data_addr};
 
     #[test]
     fn a_live_host_follows_each_leader() {

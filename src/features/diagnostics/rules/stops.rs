@@ -9,7 +9,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::copies::is_complete;
 use crate::plan::life::Life;
 use crate::plan::margin::quorum;
-use crate::plan::partition::{life, lives, Partition};
+use crate::plan::partition::{Partition, life, lives};
 use crate::plan::reports::NodeKey;
 use crate::plan::unrecorded::{unrecorded, was_restored};
 use cfs_master_base::quorum::Quorum;
@@ -229,7 +229,7 @@ fn spares_none<'a, P: Partition>(
 mod tests {
     use super::*;
     use crate::model::DataPartition;
-    use crate::plan::world::{data_addr, data_heartbeat, data_report, World};
+    use crate::plan::world::{World, data_addr, data_heartbeat, data_report};
 
     const NODES: u64 = 6;
 

@@ -4,9 +4,9 @@ use crate::ids::{PartitionId, VolumeId};
 use crate::model::{DataPartition, MediaType, Volume, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::steering::{can_place_elsewhere, Detour};
+use crate::plan::steering::{Detour, can_place_elsewhere};
 use crate::plan::volume::Facts;
-use crate::plan::writes::{takes_new_data, Budgets, Outlook};
+use crate::plan::writes::{Budgets, Outlook, takes_new_data};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A client tries 32 partitions for a write, and a node that is loading fails them one by one. Half are left for other work.

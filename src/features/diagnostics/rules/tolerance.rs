@@ -2,7 +2,7 @@
 
 use crate::model::Volume;
 use crate::plan::cluster::Cluster;
-use crate::plan::margin::{of_volume, Margin};
+use crate::plan::margin::{Margin, of_volume};
 use crate::plan::placement::machine;
 use crate::plan::racks::{Rack, RackLevel};
 use crate::state::State;
@@ -67,7 +67,7 @@ pub(crate) fn of_masters<'a, T: PartialEq>(
 mod tests {
     use super::*;
     use crate::plan::world::choices::for_all;
-    use crate::plan::world::{data_addr, World};
+    use crate::plan::world::{World, data_addr};
 
     #[test]
     fn the_masters_tolerate_what_losing_each_set_of_racks_shows() {

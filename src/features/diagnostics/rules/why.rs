@@ -9,14 +9,14 @@ use crate::model::{
 };
 use crate::plan::autopilot::repair_room;
 use crate::plan::broken::{fault_of, faults_on};
-use crate::plan::capability::{may_copy, MOVES};
+use crate::plan::capability::{MOVES, may_copy};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::{describe, is_condemned};
 use crate::plan::eligibility::{NewReplica, Site};
 use crate::plan::life::Life;
 use crate::plan::liveness::Liveness;
-use crate::plan::partition::{life, Assessment, Partition};
-use crate::plan::placement::{choose_for, Demand, Selectors};
+use crate::plan::partition::{Assessment, Partition, life};
+use crate::plan::placement::{Demand, Selectors, choose_for};
 use crate::plan::steering::Detour;
 use crate::plan::volume::Facts;
 use crate::plan::waits::Reason;
@@ -416,7 +416,7 @@ pub fn move_numbered<'a>(cluster: &Cluster<'a>, number: u64) -> Option<&'a Move>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{data_addr, data_heartbeat, data_report, World};
+    use crate::plan::world::{World, data_addr, data_heartbeat, data_report};
 
     fn nothing(_: &Move) -> String {
         String::new()
@@ -467,7 +467,9 @@ mod tests {
         world.hear_all_but("10.1.1.3:17310");
         assert_eq!(
             volume(&world.view(), &record).because,
-            ["10.1.1.3:17310 is unreachable, and hosts 1 of the data partitions that are not writable"]
+            [
+                "10.1.1.3:17310 is unreachable, and hosts 1 of the data partitions that are not writable"
+            ]
         );
     }
 

@@ -1,7 +1,7 @@
 //! The forecast of healing that incidents are told from.
 
-use crate::master::rehearsal::{self, forecast};
 use crate::master::Master;
+use crate::master::rehearsal::{self, forecast};
 use crate::plan::broken::faults_on;
 use crate::plan::cluster::Cluster;
 use crate::plan::forecast::Forecast;

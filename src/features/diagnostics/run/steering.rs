@@ -1,10 +1,10 @@
 //! Gives clients other partitions before data nodes restart.
 
 use crate::features::diagnostics::rules::takers::takers;
-use crate::master::partitions::create_data_partitions;
 use crate::master::Master;
+use crate::master::partitions::create_data_partitions;
 use crate::plan::steering::OTHERS_MIN;
-use futures::{stream, StreamExt};
+use futures::{StreamExt, stream};
 
 /// Volumes that get partitions in one request. The next one continues.
 const VOLUMES_MAX: usize = 64;

@@ -1,13 +1,13 @@
 //! Routes of flash groups: their slots and nodes. Most refusals of parameters have code 1 here.
 
 use super::nodes::look;
-use crate::api::params::{parse, Params};
+use crate::api::params::{Params, parse};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::features::flash::rules::groups::NewGroup;
 use crate::features::flash::run;
-use crate::features::flash::run::groups::{no_group, Nodes};
+use crate::features::flash::run::groups::{Nodes, no_group};
 use crate::features::flash::views::{FlashGroupAdminView, FlashGroupView, FlashGroupsAdminView};
 use crate::go;
 use crate::model::FlashGroupStatus;

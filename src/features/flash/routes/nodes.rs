@@ -7,11 +7,11 @@ use crate::api::route::*;
 use crate::features::flash::rules::Fleet;
 use crate::features::flash::run;
 use crate::features::flash::run::nodes::no_flash_node;
-use crate::features::flash::views::{nodes_by_zone, FlashNodeViewInfo};
+use crate::features::flash::views::{FlashNodeViewInfo, nodes_by_zone};
 use crate::go::number::parse_int;
 use crate::plan::cluster::Cluster;
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{ApiError, quoted};
 use crate::wire::request::FlashNodeSetIoLimitsRequest;
 use std::net::Ipv4Addr;
 

@@ -7,8 +7,8 @@ use crate::api::route::*;
 use crate::features::flash::run;
 use crate::features::flash::run::tasks::Command;
 use crate::go;
-use crate::go::json::Object;
 use crate::go::List;
+use crate::go::json::Object;
 use crate::model::{FlashTask, FlashTaskConfig, FlashTaskStatistics, FlashTaskStatus};
 use crate::wire::reply::ApiError;
 
@@ -150,7 +150,7 @@ pub async fn admin(ctx: Ctx) -> Result<Reply, ApiError> {
         "resume" => Command::Resume,
         _ => {
             return Err(ApiError::param("invalid op")
-                .more("op must be one of info, set, delete, stop, pause or resume"))
+                .more("op must be one of info, set, delete, stop, pause or resume"));
         }
     };
     if id.is_empty() {

@@ -2,7 +2,7 @@
 //! so slots move in small parts: otherwise a cache would miss all at once. `run/groups.rs` lets nodes
 //! join groups.
 
-use super::{active_groups, Fleet};
+use super::{Fleet, active_groups};
 use crate::go::List;
 use crate::limits;
 use crate::model::{FlashGroup, FlashGroupStatus, SlotStatus};

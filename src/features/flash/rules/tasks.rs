@@ -4,7 +4,7 @@ use super::Fleet;
 use crate::go::{self, Time};
 use crate::model::{FlashNode, FlashTask, FlashTaskStatistics, FlashTaskStatus};
 use crate::state::State;
-use crate::wire::reply::{code, errors, ApiError};
+use crate::wire::reply::{ApiError, code, errors};
 use crate::wire::report::FlashNodeManualTaskResponse;
 use crate::wire::request::FlashManualTask;
 use crate::wire::task::status;

@@ -2,7 +2,7 @@
 
 use super::nodes::{flash_node, no_flash_node};
 use crate::env::Purpose;
-use crate::features::flash::rules::groups::{create, remove_gradually, step, NewGroup, Step};
+use crate::features::flash::rules::groups::{NewGroup, Step, create, remove_gradually, step};
 use crate::go::{self, Time};
 use crate::limits;
 use crate::master::Master;

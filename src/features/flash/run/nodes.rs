@@ -4,16 +4,16 @@ use super::{groups, tasks};
 use crate::features::flash::rules::tasks::has_ended;
 use crate::ids::{NodeId, Term};
 use crate::limits;
-use crate::master::cleanup::still_leads;
 use crate::master::Master;
+use crate::master::cleanup::still_leads;
 use crate::model::{Counter, FlashEviction, FlashNode, Key, Record};
 use crate::nodes::http;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::wire::report::FlashNodeHeartbeatResponse;
 use crate::wire::request::{FlashNodeSetIoLimitsRequest, HeartBeatRequest};
-use crate::wire::task::{status, Subject};
+use crate::wire::task::{Subject, status};
 use std::sync::Arc;
 
 /// The error for an address without a flash node.

@@ -9,7 +9,7 @@ use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::report::FlashNodeManualTaskResponse;
 use crate::wire::request::{FlashNodeManualTaskCommand, FlashNodeManualTaskRequest};
-use crate::wire::task::{uuid_text, Subject};
+use crate::wire::task::{Subject, uuid_text};
 
 /// A command for a running task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

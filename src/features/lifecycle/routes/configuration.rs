@@ -10,7 +10,7 @@ use crate::go;
 use crate::go::json::{Json, Object};
 use crate::model::pools;
 use crate::model::{Key, LcConfiguration, LcExpiration, LcFilter, LcRule, LcTransition};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 
 pub const ROUTES: &[Route] = &[
     open(

@@ -61,7 +61,7 @@ pub async fn admin(ctx: Ctx) -> Result<Reply, ApiError> {
                 _ => {
                     return Err(
                         ApiError::param("err: invalid done").more("done must be true or false")
-                    )
+                    );
                 }
             };
             let state = ctx.master.state();
@@ -99,7 +99,7 @@ async fn start(ctx: &Ctx, volume: Option<&str>, rule: Option<&str>) -> Result<Re
         (Some(volume), Some(rule)) => Scope::Rule { volume, rule },
         (Some(volume), None) => Scope::Volume(volume),
         (None, Some(_)) => {
-            return Err(ApiError::param(format!("{ACTION} failed: ruleid must be used with vol")))
+            return Err(ApiError::param(format!("{ACTION} failed: ruleid must be used with vol")));
         }
         (None, None) => Scope::All,
     };

@@ -2,7 +2,7 @@
 
 use crate::model::{LcConfiguration, LcRule, LcTransition, StorageClass, Volume};
 use crate::plan::storage_class::class_names;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::collections::BTreeSet;
 
 const RULES_MAX: usize = 1000;
@@ -229,9 +229,13 @@ mod tests {
             why(rule("a", "", vec![days(1, "SSD")])),
             "; rule \"a\": the StorageClass of a transition must be HDD or BLOBSTORE"
         );
-        assert!(why(rule("a", "", vec![days(2, HDD), days(1, BLOBSTORE)]))
-            .contains("HDD before they move to BLOBSTORE"));
-        assert!(why(LcRule { status: "on".into(), ..rule("a", "", vec![days(1, HDD)]) })
-            .ends_with("Enabled or Disabled"));
+        assert!(
+            why(rule("a", "", vec![days(2, HDD), days(1, BLOBSTORE)]))
+                .contains("HDD before they move to BLOBSTORE")
+        );
+        assert!(
+            why(LcRule { status: "on".into(), ..rule("a", "", vec![days(1, HDD)]) })
+                .ends_with("Enabled or Disabled")
+        );
     }
 }

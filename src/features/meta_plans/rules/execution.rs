@@ -15,7 +15,7 @@ use crate::plan::life::Life;
 use crate::plan::liveness::Liveness;
 use crate::plan::meta_partition::{leader, life};
 use crate::plan::moves::meta::allowed;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::time::Duration;
 
 /// Longest wait for a recovering or leaderless partition, and for a leader to leave the source.

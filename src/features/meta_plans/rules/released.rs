@@ -1,6 +1,6 @@
 //! Released items that the product no longer decides with.
 
-use super::{kind, refused, status, unheard, without_unplaced, Draft};
+use super::{Draft, kind, refused, status, unheard, without_unplaced};
 use crate::go::List;
 use crate::ids::Term;
 use crate::model::{BalancePlan, EmptyNode};

@@ -5,7 +5,7 @@ use crate::ids::{NodeId, NodeSetId};
 use crate::limits::GIB;
 use crate::model::{MetaNode, PartitionBalance, ReplicaBalance};
 use crate::plan::cluster::Cluster;
-use crate::plan::eligibility::{Force, Site, RACK};
+use crate::plan::eligibility::{Force, RACK, Site};
 use crate::plan::placement::ZoneMap;
 use crate::plan::reports::MetaNodeReport;
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 //! Method: plans on random clusters, run while moves take long and leaders change.
 
 use super::execution::{self, Memory, PlanView, Step};
-use super::{emptied, empty, kind, relieve, status, Draft};
+use super::{Draft, emptied, empty, kind, relieve, status};
 use crate::ids::{NodeSetId, PartitionId, Term, VolumeId};
 use crate::limits::GIB;
 use crate::model::{
@@ -11,7 +11,7 @@ use crate::model::{
     ReplicaBalance, StorageClass, Task, Volume,
 };
 use crate::plan::eligibility::Site;
-use crate::plan::world::{meta_addr, meta_heartbeat, meta_report, World, WALL};
+use crate::plan::world::{WALL, World, meta_addr, meta_heartbeat, meta_report};
 use crate::wire::reply::ApiError;
 use crate::wire::report::{MetaNodeHeartbeatResponse, MetaPartitionReport};
 use proptest::prelude::*;

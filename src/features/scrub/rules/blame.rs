@@ -71,10 +71,10 @@ pub(crate) fn of_difference(state: &State, dp: &DataPartition, evidence: &Eviden
         all.iter().filter(|host| !right.contains(host)).all(is_wrong)
     };
     let mut proven = groups.iter().filter(is_proven);
-    if let (Some(right), None) = (proven.next(), proven.next()) {
-        if !mutant!("a rotten majority is right") {
-            return Blame { nodes: deviating(right), certain: true };
-        }
+    if let (Some(right), None) = (proven.next(), proven.next())
+        && !mutant!("a rotten majority is right")
+    {
+        return Blame { nodes: deviating(right), certain: true };
     }
     let Some(most) = groups.iter().find(|group| group.len() * 2 > all.len()) else {
         return Blame { nodes: all, certain: false };
@@ -95,7 +95,7 @@ mod tests {
     use super::*;
     use crate::model::{self, Ending, GroupVersion, Move, PastMove};
     use crate::plan::overdue::{Overdue, Restart};
-    use crate::plan::world::{data_addr, World};
+    use crate::plan::world::{World, data_addr};
     use crate::wire::peer::Peer;
 
     /// `crcs`: host, stored, computed.

@@ -146,7 +146,7 @@ fn last_partition(cluster: &Cluster<'_>) -> Option<PartitionId> {
 mod tests {
     use super::*;
     use crate::model::DataPartition;
-    use crate::plan::world::{data_addr, World};
+    use crate::plan::world::{World, data_addr};
 
     struct Stage(World, DataPartition, Watch, Starts, Overdue);
 

@@ -3,11 +3,11 @@
 use super::findings::{is_proven, record};
 use crate::ids::{PartitionId, Term};
 use crate::marks::Branch;
+use crate::master::Master;
 use crate::master::cleanup::still_leads;
 use crate::master::leaders::ask_to_lead;
-use crate::master::moves::decommission::{mark_in, Marked};
+use crate::master::moves::decommission::{Marked, mark_in};
 use crate::master::moves::replicas::makes_way;
-use crate::master::Master;
 use crate::model::{Damage, DecommissionType, Key, PartitionKind};
 use crate::plan::copies::{is_complete, may_hold_only_version};
 use crate::plan::moves::drain::generation;
@@ -39,10 +39,10 @@ pub async fn act(master: &Master, term: Term) {
                 .into_iter()
                 .find(|host| leads && is_complete(&moment.state, key, host))
         };
-        if let Some(heir) = heir {
-            if still_leads(master, term).await {
-                ask_to_lead(master, key, heir).await;
-            }
+        if let Some(heir) = heir
+            && still_leads(master, term).await
+        {
+            ask_to_lead(master, key, heir).await;
         }
         let is_free =
             !moment.state.moves.contains_key(&key) || makes_way(&moment.state, *id, SCRUB_REPAIR);

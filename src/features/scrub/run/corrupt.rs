@@ -3,11 +3,11 @@
 
 use super::change;
 use super::examine::Examiner;
-use crate::features::scrub::rules::lists::Listed;
 use crate::features::scrub::rules::FINDINGS_MAX;
+use crate::features::scrub::rules::lists::Listed;
 use crate::ids::PartitionId;
-use crate::master::compare::{crc_of, Use};
 use crate::master::Master;
+use crate::master::compare::{Use, crc_of};
 use crate::model::{PartitionKind, Volume};
 use crate::mutants::mutant;
 use crate::nodes::read::Reader;

@@ -5,19 +5,19 @@
 
 mod judge;
 
-use crate::features::scrub::rules::lists::{by_extent, Listed};
+use crate::features::scrub::rules::lists::{Listed, by_extent};
 use crate::ids::PartitionId;
-use crate::master::compare::{compare, Difference, Holes, Span, Use, Vanished};
+use crate::master::Master;
+use crate::master::compare::{Difference, Holes, Span, Use, Vanished, compare};
 use crate::master::moves::extents::Listing;
 use crate::master::moves::replica_meta::changes_members;
 use crate::master::replica::Replicas;
-use crate::master::Master;
 use crate::model::{DataPartition, Finding, FindingKind};
 use crate::plan::compare::PAGE;
 use crate::plan::origins::{File, Files, Origins};
 use crate::plan::overdue::Overdue;
 use crate::plan::partition::host_down;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::wire::request::Extent;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -205,10 +205,10 @@ impl<'a> Examiner<'a> {
     ) -> Result<Option<Finding>, ApiError> {
         let mut nodes = self.shorter(listed, size);
         let mut offset = nodes.iter().map(|host| listed.bytes_on(host)).min();
-        if let (None, Some(last)) = (offset, size.checked_sub(1)) {
-            if let Some(page) = self.page(listed, extent, last).await? {
-                (nodes, offset) = (lacking(&page).to_vec(), Some(page.offset));
-            }
+        if let (None, Some(last)) = (offset, size.checked_sub(1))
+            && let Some(page) = self.page(listed, extent, last).await?
+        {
+            (nodes, offset) = (lacking(&page).to_vec(), Some(page.offset));
         }
         let offset = offset.filter(|_| self.is_minority(&nodes));
         let (kind, certain) = (FindingKind::Missing, false);

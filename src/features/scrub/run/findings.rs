@@ -1,16 +1,16 @@
 //! Stores findings, and keeps them true.
 
 pub use super::condemned::act;
-use super::examine::{is_same_page, lacking, Absence, Examiner};
-use crate::features::scrub::rules::unlisted::Unlisted;
+use super::examine::{Absence, Examiner, is_same_page, lacking};
 use crate::features::scrub::rules::FINDINGS_MAX;
+use crate::features::scrub::rules::unlisted::Unlisted;
 use crate::ids::PartitionId;
 use crate::limits;
 use crate::marks::Branch;
+use crate::master::Master;
 use crate::master::moves::repairing::protect_hidden;
 use crate::master::moves::replica_meta::changes_members;
 use crate::master::replica::Replicas;
-use crate::master::Master;
 use crate::model::record::Extension;
 use crate::model::{Damage, DataPartition, Finding, FindingKind, Key};
 use crate::mutants::mutant;

@@ -1,12 +1,12 @@
 //! Compares all replicas for a move, stores the findings, and says whether the move would make the data worse.
 
-use super::examine::{lacking, page_start, Examiner};
+use super::examine::{Examiner, lacking, page_start};
 use super::{corrupt, findings};
-use crate::features::scrub::rules::lists::{by_extent, Listed};
+use crate::features::scrub::rules::lists::{Listed, by_extent};
 use crate::ids::PartitionId;
+use crate::master::Master;
 use crate::master::compare::{Difference, Use};
 use crate::master::moves::survivors::{Inquiry, Ruling};
-use crate::master::Master;
 use crate::model::{Finding, FindingKind, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::copies::is_condemned;

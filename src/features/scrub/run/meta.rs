@@ -3,13 +3,13 @@
 //! No node reads its counts or contents together with its index. So a difference counts only if it stays
 //! the same over many looks, between which the replicas catch up with each other.
 
+use crate::master::Master;
 use crate::master::compare::{Charges, Use};
 use crate::master::loading::load_meta_replica;
-use crate::master::Master;
 use crate::model::{MetaPartition, PartitionKind, ScrubRun};
-use crate::nodes::meta_dump::{Item, Replica, Row, DUMPS, REPLICATED};
+use crate::nodes::meta_dump::{DUMPS, Item, REPLICATED, Replica, Row};
 use crate::plan::capability::COMMIT_INDEX;
-use crate::plan::meta_scrub::{are_level, counts_differ, difference, next_partition, MetaScrubs};
+use crate::plan::meta_scrub::{MetaScrubs, are_level, counts_differ, difference, next_partition};
 use crate::plan::reading::Reading;
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
 use futures::future::try_join_all;

@@ -12,11 +12,11 @@ mod step;
 pub(super) mod verifiers;
 
 use super::rules::restarts::Watch;
-use super::rules::window::{Window, Windows, WIDTH};
+use super::rules::window::{WIDTH, Window, Windows};
 use super::rules::{self, Order};
 use crate::ids::{PartitionId, VolumeId};
-use crate::master::version::require_verification;
 use crate::master::Master;
+use crate::master::version::require_verification;
 use crate::model::{Key, Scrub, ScrubRun};
 use crate::plan::meta_scrub::MetaScrubs;
 use crate::plan::overdue::{Due, Overdue};
@@ -28,7 +28,7 @@ use rangemap::RangeSet;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use step::{step, Depth, Effort};
+use step::{Depth, Effort, step};
 
 /// A run stores its position this often, and lets a more urgent one go first.
 const TURN: Duration = Duration::from_secs(5);

@@ -1,10 +1,10 @@
 //! Works off the scrubs that are owed (`plan::overdue`), in passes over their partitions.
 
-use super::step::{step, Depth, Effort};
-use super::{change, TURN};
+use super::step::{Depth, Effort, step};
+use super::{TURN, change};
 use crate::env::Mono;
 use crate::features::scrub::rules::window::{
-    lanes, sort_by_backlog, BY_MASTERS_MAX, OWED_WIDTH, WIDTH,
+    BY_MASTERS_MAX, OWED_WIDTH, WIDTH, lanes, sort_by_backlog,
 };
 use crate::ids::PartitionId;
 use crate::master::Master;
@@ -180,10 +180,10 @@ pub(super) async fn work(master: &Master) {
         });
         Ok(())
     });
-    if !done.is_empty() || !positions.is_empty() {
-        if let Err(why) = settled.await {
-            tracing::info!(%why, "could not save the progress of overdue scrubs: will retry");
-        }
+    if (!done.is_empty() || !positions.is_empty())
+        && let Err(why) = settled.await
+    {
+        tracing::info!(%why, "could not save the progress of overdue scrubs: will retry");
     }
     let pause = RETRY_AFTER.max(pass.wasted * RETRY_FACTOR);
     let rest = Some((env.now() + pause, pass.last_restart));

@@ -13,10 +13,11 @@ pub(crate) async fn round(master: &Master) {
         let (moment, live) = (master.moment(), &mut *master.live());
         live.features.scrubber.restarts.begin(&moment.view(&live.reports));
     }
-    if !awaits_reports(master) && master.state().verifies() {
-        if let Err(why) = record(master).await {
-            tracing::info!(%why, "could not record the starts of data nodes: will retry");
-        }
+    if !awaits_reports(master)
+        && master.state().verifies()
+        && let Err(why) = record(master).await
+    {
+        tracing::info!(%why, "could not record the starts of data nodes: will retry");
     }
 }
 

@@ -1,7 +1,7 @@
 //! Enables and disables verifiers.
 
-use crate::master::rights::random_secret;
 use crate::master::Master;
+use crate::master::rights::random_secret;
 use crate::plan::reading::Reading;
 use crate::wire::reply::ApiError;
 

@@ -1,10 +1,10 @@
 //! Raft leaders serve reads and overwrites. They leave an avoided device, and its share returns when it has recovered.
 
 use crate::model::{PartitionKey, PartitionKind, QuietKind};
-use crate::plan::autopilot::{record_of, Kept};
+use crate::plan::autopilot::{Kept, record_of};
 use crate::plan::cluster::Cluster;
 use crate::plan::maintenance::quiet;
-use crate::plan::partition::{leader, live_hosts, Partition};
+use crate::plan::partition::{Partition, leader, live_hosts};
 use crate::plan::slow::Device;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -69,10 +69,13 @@ fn is_held(cluster: &Cluster<'_>) -> bool {
 
 /// Spreads partitions evenly over their hosts.
 fn pick<'a>(key: PartitionKey, hosts: &[&'a str]) -> Option<&'a str> {
-    hosts.get(key.1 .0 as usize % hosts.len().max(1)).copied()
+    hosts.get(key.1.0 as usize % hosts.len().max(1)).copied()
 }
 
-fn on<'a>(cluster: &Cluster<'a>, device: &'a Device) -> impl Iterator<Item = PartitionKey> + 'a {
+fn on<'a>(
+    cluster: &Cluster<'a>,
+    device: &'a Device,
+) -> impl Iterator<Item = PartitionKey> + use<'a> {
     let (state, node) = (cluster.state, device.node.as_str());
     let data =
         state.data_partitions_on(node).filter(move |it| device.covers(node, it.disk_on(node)));

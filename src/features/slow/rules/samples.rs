@@ -58,11 +58,7 @@ impl Series {
 }
 
 fn bad_needed(device: &Device) -> usize {
-    if device.disk.is_empty() {
-        BAD_PINGS
-    } else {
-        BAD_REPORTS
-    }
+    if device.disk.is_empty() { BAD_PINGS } else { BAD_REPORTS }
 }
 
 /// Only devices with a bad sample or a mark have a series.
@@ -254,7 +250,7 @@ fn groups(cluster: &Cluster<'_>) -> Vec<Vec<Peer>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{data_addr, data_heartbeat, World};
+    use crate::plan::world::{World, data_addr, data_heartbeat};
     use crate::wire::report::{DiskStat, OpLog};
 
     /// Each of four nodes has a response time in ms, and a disk that is so busy at so many operations.

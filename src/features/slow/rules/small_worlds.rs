@@ -4,7 +4,7 @@ use super::*;
 use crate::ids::PartitionId;
 use crate::model::{Autopilot, DataPartition};
 use crate::plan::world::choices::for_all;
-use crate::plan::world::{data_addr, data_report, World};
+use crate::plan::world::{World, data_addr, data_report};
 use std::time::Duration;
 
 #[test]

@@ -3,8 +3,8 @@
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::wire::reply::ApiError;
-use base64::prelude::{Engine, BASE64_STANDARD};
-use http::header::{HeaderValue, CONTENT_SECURITY_POLICY};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use sha2::{Digest, Sha256};
 use std::sync::LazyLock;
 

@@ -1,7 +1,7 @@
 //! States whose beginning and end are events.
 
 use crate::model::{Brake, DutyMode};
-use crate::plan::autopilot::{explain, record_of, Status};
+use crate::plan::autopilot::{Status, explain, record_of};
 use crate::plan::broken::faults_on;
 use crate::plan::capacity::Verdict;
 use crate::plan::cluster::Cluster;
@@ -60,7 +60,7 @@ impl Condition {
                 ("finding-cleared", "a finding no longer holds")
             }
             (Self::NodeHeld(brake) | Self::DutyHeld(brake), true) => {
-                return Some(("brake", format!("the autopilot holds back ({})", explain(brake))))
+                return Some(("brake", format!("the autopilot holds back ({})", explain(brake))));
             }
             (Self::NodeHeld(_) | Self::DutyHeld(_), false) => {
                 ("brake-lifted", "a brake has lifted")

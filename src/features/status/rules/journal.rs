@@ -151,7 +151,7 @@ impl Journal {
         self.add(
             (term, cluster.wall_secs),
             ("node-started", "node has started"),
-            started.map(|it| it.0 .1.clone()).collect(),
+            started.map(|it| it.0.1.clone()).collect(),
         );
         for it @ (condition, subject) in self.open.symmetric_difference(&now) {
             let begins = now.contains(it);

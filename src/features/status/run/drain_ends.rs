@@ -1,7 +1,7 @@
 //! The forecast from which drains get their time left.
 
-use crate::master::rehearsal::{self, drain_ends, open_drains};
 use crate::master::Master;
+use crate::master::rehearsal::{self, drain_ends, open_drains};
 use crate::plan::forecast::{DrainEnds, Drained};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -2,11 +2,11 @@
 //! the charts survive a failover and a rolling restart.
 
 use crate::env::Mono;
-use crate::features::status::rules::history::{Sample, SAMPLE_SECS};
-use crate::features::status::views::{bytes_moved, Capacity};
+use crate::features::status::rules::history::{SAMPLE_SECS, Sample};
+use crate::features::status::views::{Capacity, bytes_moved};
 use crate::limits;
-use crate::master::masters::masters;
 use crate::master::Master;
+use crate::master::masters::masters;
 use crate::model::PartitionKind;
 use crate::plan::reports::sum;
 use bytes::Bytes;

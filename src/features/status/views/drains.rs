@@ -1,6 +1,6 @@
 //! The progress of draining nodes and disks, counted from the records.
 
-use super::work::{bytes_moved, copied_and_left, Work, WorkState};
+use super::work::{Work, WorkState, bytes_moved, copied_and_left};
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, Ending, PartitionKind};
 use crate::plan::autopilot::Drains;

@@ -1,6 +1,6 @@
 //! Nodes and their disks.
 
-use super::{drains, first_word, words, Work, WorkState};
+use super::{Work, WorkState, drains, first_word, words};
 use crate::model::{DataNode, MetaNode, PartitionKind, QuietKind};
 use crate::plan::broken::{fault_of, faults_on};
 use crate::plan::cluster::Cluster;

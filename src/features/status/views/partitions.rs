@@ -7,7 +7,7 @@ use crate::plan::broken::is_broken;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::{is_complete, is_condemned};
 use crate::plan::life::Life;
-use crate::plan::partition::{is_reported, lives, Assessment, Found, Partition};
+use crate::plan::partition::{Assessment, Found, Partition, is_reported, lives};
 use crate::plan::volume::Facts;
 use crate::plan::{data_partition, meta_partition};
 use cfs_master_base::quorum::Quorum;

@@ -5,7 +5,7 @@ use crate::limits::GIB;
 use crate::model::{PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::partition::{Found, Trouble};
-use crate::plan::volume::{inode_count, used_bytes, Facts};
+use crate::plan::volume::{Facts, inode_count, used_bytes};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

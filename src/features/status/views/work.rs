@@ -3,7 +3,7 @@
 use super::drains;
 use crate::ids::PartitionId;
 use crate::model::{Duty, DutyMode, Ending, Move, PartitionKind, PastMove, Phase, ScrubRun};
-use crate::plan::autopilot::{explain, record_of, Progress, Status};
+use crate::plan::autopilot::{Progress, Status, explain, record_of};
 use crate::plan::cluster::Cluster;
 use crate::plan::forecast::DrainEnds;
 use crate::plan::reports::sum;

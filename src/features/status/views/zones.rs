@@ -1,7 +1,7 @@
 //! Zones, and when they will be full.
 
 use super::Summary;
-use crate::features::status::rules::growth::{usage, Growth};
+use crate::features::status::rules::growth::{Growth, usage};
 use crate::model::PartitionKind;
 use crate::plan::capacity::Verdict;
 use crate::plan::cluster::Cluster;
@@ -122,7 +122,7 @@ impl Outlook {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{data_addr, data_heartbeat, World};
+    use crate::plan::world::{World, data_addr, data_heartbeat};
 
     #[test]
     fn a_zone_is_full_when_its_growth_has_used_its_free_space() {

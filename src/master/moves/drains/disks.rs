@@ -6,13 +6,13 @@ use super::requests::Queued;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::marks::Branch;
+use crate::master::Master;
 use crate::master::moves::decommission::{
     cancel_moves, decommission_data_replica, pause_move, reset_decommission, resume_repair,
 };
 use crate::master::moves::displace;
 use crate::master::moves::replicas::is_moving;
 use crate::master::moves::requests::Requests;
-use crate::master::Master;
 use crate::model::{DecommissionDisk, DecommissionStatus, IgnoredPartition, PartitionKind};
 use crate::plan::maintenance::maintained;
 use crate::plan::moves::disks::{self, DiskKey, Tally};

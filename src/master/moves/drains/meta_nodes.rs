@@ -2,20 +2,20 @@
 
 use crate::ids::Term;
 use crate::limits;
+use crate::master::Master;
+use crate::master::moves::MetaMove;
 use crate::master::moves::meta::{
     end_meta_recoveries, migrate_meta_replica_to, preview_meta_moves,
 };
 use crate::master::moves::requests::Requests;
-use crate::master::moves::MetaMove;
-use crate::master::Master;
 use crate::model::{EmptyNode, Key, PartitionKind};
 use crate::plan::autopilot::{Drains, Refusal};
+use crate::plan::moves::ASK_AGAIN_AFTER;
 use crate::plan::moves::drain::meta::{self as drain, Known, Step};
 use crate::plan::moves::meta::allowed::unknown;
-use crate::plan::moves::ASK_AGAIN_AFTER;
 use crate::state::{State, Txn};
 use crate::view::moves::PlannedMove;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use futures::future::join_all;
 
 /// A meta node of which partitions are to move away.
@@ -128,7 +128,7 @@ pub async fn migrate_meta_node(
             Ok(false) if is_cancelled(&master.state()) => {
                 return Err(ApiError::internal(format!(
                     "the drain of meta node {addr} has been cancelled"
-                )))
+                )));
             }
             Ok(false) => {}
             Err(why) if why.code != errors::META_NODE_NOT_EXISTS.code => return Err(why),

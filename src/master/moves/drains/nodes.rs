@@ -5,7 +5,7 @@ use crate::ids::{PartitionId, Term};
 use crate::marks::Branch;
 use crate::master::Master;
 use crate::model::{DataNode, DecommissionStatus, PartitionKind};
-use crate::plan::moves::disks::{is_given_up, Tally};
+use crate::plan::moves::disks::{Tally, is_given_up};
 use crate::plan::moves::drain::node::{self, Step};
 use crate::wire::reply::ApiError;
 use std::sync::Arc;

@@ -1,10 +1,10 @@
 //! Writes the moves of drains into a transaction, for the leader and for rehearsals. No I/O.
 
 use crate::ids::PartitionId;
+use crate::master::moves::MetaMove;
 use crate::master::moves::decommission::Marked;
 use crate::master::moves::import::read_move;
 use crate::master::moves::requests::Requests;
-use crate::master::moves::MetaMove;
 use crate::model::balance::status;
 use crate::model::{
     BalancePlan, DecommissionDisk, EmptyNode, IgnoredPartition, Key, PartitionKind,

@@ -60,7 +60,9 @@ pub(crate) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
             break all;
         } else if env.now().since(progressed_at) > STUCK_AFTER {
             let (to, id, source) = (target.addr(), first.id, &first.source);
-            let why = format!("{to} is not copying extent {id} from {source}: check its log, and whether its auto repair is disabled");
+            let why = format!(
+                "{to} is not copying extent {id} from {source}: check its log, and whether its auto repair is disabled"
+            );
             return Ok(Reached::Flawed(ApiError::internal(why)));
         } else {
             env.sleep(STUCK_PAUSE).await;

@@ -4,14 +4,14 @@
 
 use crate::ids::Term;
 use crate::limits::DATA_NODE_RESERVED;
+use crate::master::Master;
 use crate::master::moves::changes::change_move;
 use crate::master::replica::Replicas;
-use crate::master::Master;
 use crate::model::{Move, PartitionKind, Phase};
 use crate::plan::cluster::Cluster;
+use crate::plan::moves::MoveChange;
 use crate::plan::moves::reservations::free_on;
 use crate::plan::moves::room::may_be_reserved;
-use crate::plan::moves::MoveChange;
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
 
@@ -38,7 +38,9 @@ async fn limit(master: &Master, mv: &Move, term: Term) {
     }
     let first = *master.live().moves.progress(mv).attempt.low_at_index.get_or_insert(applied);
     if applied.saturating_sub(first) > GROWTH_MIN.max(free / 2) / ENTRY_BYTES {
-        let why = format!("the raft log would fill {disk} on {host} during the copy: free space there, or retry when there are fewer overwrites");
+        let why = format!(
+            "the raft log would fill {disk} on {host} during the copy: free space there, or retry when there are fewer overwrites"
+        );
         change_move(master, mv, MoveChange::Reject { why: ApiError::internal(why) }, term).await;
         master.moves.tell();
     }

@@ -15,7 +15,7 @@ use crate::plan::copies::known_for_secs;
 use crate::plan::moves::Reached;
 use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;
-use crate::wire::packet::{Packet, FLAG_PROTO_VERSION};
+use crate::wire::packet::{FLAG_PROTO_VERSION, Packet};
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use crate::wire::result_code::ResultCode;
@@ -101,7 +101,7 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
         target_started,
         replays: !needs_snapshot && !is_alone && joined > FIRST_JOINING,
     };
-    Ok(Reached::Primed(Some(baseline).filter(|_| is_empty && target.has_all_hosts())))
+    Ok(Reached::Primed((is_empty && target.has_all_hosts()).then_some(baseline)))
 }
 
 /// Appends and deletions would spoil the copy.

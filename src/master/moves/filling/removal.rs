@@ -1,17 +1,17 @@
 //! Compares a data replica that is not replaced with those that stay.
 
 use super::extents::{bytes_up_to, last_extent};
-use super::survivors::{bytes, Survey};
+use super::survivors::{Survey, bytes};
 use super::target::Target;
 use super::verify::store;
 use crate::master::fresh::report_now;
 use crate::master::replica::on;
 use crate::model::{PartitionKind, Task};
 use crate::mutants::mutant;
+use crate::plan::moves::Reached;
 use crate::plan::moves::gate::Proof;
 use crate::plan::moves::precedence::is_automatic;
-use crate::plan::moves::settling::{quickly_read_bytes, Settling};
-use crate::plan::moves::Reached;
+use crate::plan::moves::settling::{Settling, quickly_read_bytes};
 use crate::plan::origins::Origins;
 use crate::plan::overdue::Overdue;
 use crate::wire::reply::ApiError;

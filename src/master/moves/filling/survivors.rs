@@ -6,15 +6,15 @@
 
 mod crcs;
 
-use super::extents::{at_risk, listed_extents, Listing};
+use super::extents::{Listing, at_risk, listed_extents};
 use super::target::Target;
 use super::verify_bytes::PIECE_BYTES;
 use crate::features::hooks;
-use crate::master::compare::{compare, Holes, Span, Use};
+use crate::master::compare::{Holes, Span, Use, compare};
 use crate::master::replica::on;
 use crate::model::Phase;
 use crate::mutants::mutant;
-use crate::plan::moves::gate::{is_failing, Proof};
+use crate::plan::moves::gate::{Proof, is_failing};
 use crate::plan::moves::settling::is_deferred;
 use crate::plan::overdue::Overdue;
 use crate::plan::reports::Reports;

@@ -4,7 +4,7 @@
 //! index. So a CRC with an old stamp proves that no later entry has written the extent. Opening a file clears
 //! its CRC too, so the witness is usually a host that was not copied from. Tiny extents have no CRC.
 
-use super::extents::{listing, Watermark, NORMAL};
+use super::extents::{NORMAL, Watermark, listing};
 use super::prime::FIRST_JOINING;
 use super::target::Target;
 use crate::master::replica::on;

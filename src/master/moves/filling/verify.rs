@@ -12,9 +12,9 @@ use crate::mutants::mutant;
 use crate::plan::backups::has_room;
 use crate::plan::compare::contested;
 use crate::plan::fence::Fence;
-use crate::plan::moves::gate::Proof;
-use crate::plan::moves::settling::{Settling, ON_DISK_AFTER, ON_SLOW_DISK_AFTER};
 use crate::plan::moves::Reached;
+use crate::plan::moves::gate::Proof;
+use crate::plan::moves::settling::{ON_DISK_AFTER, ON_SLOW_DISK_AFTER, Settling};
 use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
@@ -203,10 +203,10 @@ async fn prove(target: Target<'_>) -> Result<Result<(Evidence, Proof), String>, 
         replicas.pass_markers(&all).await?;
     }
     // An append, or the nodes' own repair, may have made a source longer meanwhile.
-    if !is_unchanged || target.master.env.now().since(listed_at) > LISTS_VALID_FOR {
-        if let Some(why) = wrong_extents(target, &target.wanted().await?).await? {
-            return Ok(Err(why));
-        }
+    if (!is_unchanged || target.master.env.now().since(listed_at) > LISTS_VALID_FOR)
+        && let Some(why) = wrong_extents(target, &target.wanted().await?).await?
+    {
+        return Ok(Err(why));
     }
     let evidence = if is_unchanged { Evidence::AppliedIndex } else { Evidence::Bytes };
     Ok(Ok((evidence, proof)))

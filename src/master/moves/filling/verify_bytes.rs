@@ -1,7 +1,7 @@
 //! Compares a new data replica with its sources. After an error it resumes where it stopped.
 
 use super::target::Target;
-use crate::master::compare::{compare, Difference, Holes, Span, Use};
+use crate::master::compare::{Difference, Holes, Span, Use, compare};
 use crate::model::FindingKind;
 use crate::plan::compare::PAGE;
 use crate::plan::reports::sum;

@@ -1,8 +1,8 @@
 //! Proves that a new meta replica is complete. Its raft snapshot has all contents, so it is once it
 //! has stored and applied as much as the others had. At equal applied indexes its counts must be theirs too.
 
-use crate::master::loading::load_meta_replica as load;
 use crate::master::Master;
+use crate::master::loading::load_meta_replica as load;
 use crate::model::{Evidence, Move};
 use crate::mutants::mutant;
 use crate::plan::moves::Reached;

@@ -5,7 +5,7 @@ use crate::ids::PartitionId;
 use crate::limits::HEARTBEAT_INTERVAL;
 use crate::master::Master;
 use crate::model::PartitionKind;
-use crate::nodes::{ping, CallError};
+use crate::nodes::{CallError, ping};
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use bytes::Bytes;

@@ -1,7 +1,7 @@
 //! The contents of heartbeat requests: the settings and limits that nodes have to follow.
 
 use crate::env::Mono;
-use crate::go::{duration, List};
+use crate::go::{List, duration};
 use crate::ids::VolumeId;
 use crate::master::Master;
 use crate::model::{DataNode, PartitionKind, Quota, UidLimit, Volume};

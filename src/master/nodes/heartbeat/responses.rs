@@ -8,6 +8,7 @@ use crate::features::hooks;
 use crate::go::json;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits;
+use crate::master::Master;
 use crate::master::checks::split;
 use crate::master::cleanup::reported;
 use crate::master::fresh::of_visitor;
@@ -17,7 +18,6 @@ use crate::master::register::{move_data_node, move_meta_node};
 use crate::master::reported::record_reported;
 use crate::master::standby::{Heard, NO_PARTITION};
 use crate::master::volume::volume_name;
-use crate::master::Master;
 use crate::model::PartitionKind;
 use crate::mutants::mutant;
 use crate::observe::ALWAYS;
@@ -30,7 +30,7 @@ use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::report::{Incoming, PostedHeartbeat, Response};
 use crate::wire::request::UpdateMetaPartitionRequest;
-use crate::wire::task::{status, Subject};
+use crate::wire::task::{Subject, status};
 
 /// Reads what a node posts, but for reports of replicas that say the same as before.
 ///
@@ -86,7 +86,7 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
     let response = match task.response {
         Ok(response) => response,
         Err(why) => {
-            return tracing::warn!(node = addr, task = task.id, %why, "ignoring a malformed response to an admin task")
+            return tracing::warn!(node = addr, task = task.id, %why, "ignoring a malformed response to an admin task");
         }
     };
     let moment = master.moment();
@@ -128,7 +128,7 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
             );
         }
         Response::LoadDataPartition(answer) if answer.partition_id == NO_PARTITION => {
-            return master.standby.hear(Heard::Probe)
+            return master.standby.hear(Heard::Probe);
         }
         Response::LoadDataPartition(answer) => return data_partition_loaded(master, addr, &answer),
         other => return hooks::answered(master, addr, other).await,

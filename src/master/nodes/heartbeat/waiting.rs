@@ -1,7 +1,7 @@
 //! At most one large report of each node waits for a thread.
 
-use crate::master::nodes::pacing::is_unpaced;
 use crate::master::Master;
+use crate::master::nodes::pacing::is_unpaced;
 use crate::wire::report::heartbeat_sender;
 use std::sync::Arc;
 

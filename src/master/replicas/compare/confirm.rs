@@ -5,7 +5,7 @@ use super::{Charges, Span};
 use crate::master::replica::Replicas;
 use crate::model::FindingKind;
 use crate::nodes::read::Contents;
-use crate::plan::compare::{Suspects, PAGE};
+use crate::plan::compare::{PAGE, Suspects};
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use std::time::Duration;

@@ -16,8 +16,8 @@ pub use pace::Use;
 pub(crate) use verifiers::ping_verifiers;
 
 use crate::limits;
-use crate::master::replica::Replicas;
 use crate::master::Master;
+use crate::master::replica::Replicas;
 use crate::model::FindingKind;
 use crate::plan::reading::Pace;
 use crate::verifier::BLOCK;
@@ -29,8 +29,8 @@ use scan::{Scan, Scanned};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
@@ -52,7 +52,7 @@ pub struct Span {
 }
 
 impl Span {
-    pub(crate) fn all_of(extent: &Extent) -> impl Iterator<Item = Self> {
+    pub(crate) fn all_of(extent: &Extent) -> impl Iterator<Item = Self> + use<> {
         let id = extent.id;
         extent.ranges().map(move |range| Self { extent: id, range })
     }
@@ -247,7 +247,7 @@ async fn hand_out(replicas: Replicas<'_>, scan: Scan, of: Use) -> Result<Scanned
 /// Does scans for the leader. It reads only hosts that its own records name.
 pub(crate) fn scanner(
     master: &Arc<Master>,
-) -> impl Fn(Bytes) -> crate::env::BoxFuture<'static, Option<Bytes>> {
+) -> impl Fn(Bytes) -> crate::env::BoxFuture<'static, Option<Bytes>> + use<> {
     let (weak, places) = (Arc::downgrade(master), Arc::new(Semaphore::new(SCANS_MAX)));
     move |errand: Bytes| {
         let (weak, places) = (weak.clone(), places.clone());

@@ -3,8 +3,8 @@
 use crate::env::Mono;
 use crate::ids::MasterId;
 use crate::limits::READ_BYTES;
-use crate::master::replica::Replicas;
 use crate::master::Master;
+use crate::master::replica::Replicas;
 use crate::model::{DataPartition, ScrubSettings};
 use crate::plan::reading::Reading;
 use std::sync::atomic::Ordering;

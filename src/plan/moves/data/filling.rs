@@ -11,9 +11,9 @@ use crate::fence::{self, Fence};
 use crate::life::Life;
 use crate::model::{DataPartition, Ending, PartitionKind, PartitionStatus, Phase};
 use crate::moves::attempts::Paused;
-use crate::moves::room::{lacks_room, may_be_reserved, RESERVED_WITHIN};
+use crate::moves::room::{RESERVED_WITHIN, lacks_room, may_be_reserved};
 use crate::moves::{
-    allowed, finish, wait, Action, Ask, MoveChange, DISK_HAS_FAILED, UPGRADE_FIRST,
+    Action, Ask, DISK_HAS_FAILED, MoveChange, UPGRADE_FIRST, allowed, finish, wait,
 };
 use crate::mutants::mutant;
 use crate::partition::{is_lost, life};
@@ -125,10 +125,10 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
     // A node need not report its disk after one error, and no retry can succeed.
     let is_hopeless = |why: &String| why.ends_with(DISK_HAS_FAILED);
     if let Some(why) = view.failing_for(Duration::ZERO).map(|it| it.to_string()).filter(is_hopeless)
+        && old.holds()
+        && !from.iter().all(is_damaged)
     {
-        if old.holds() && !from.iter().all(is_damaged) {
-            return give_up(why);
-        }
+        return give_up(why);
     }
     let patience = match mv.phase {
         Phase::Repairing => cluster.state.settings.effective_dp_repair_time_out(),

@@ -1,15 +1,15 @@
 //! The step that removes the old data replica of a move.
 
-use super::{doubted, failed, lost, View};
+use super::{View, doubted, failed, lost};
 use crate::life::Life;
 use crate::model::{DataPartition, Duty, Task};
 use crate::moves::gate::{self, Basis, Permit, Proof, Refusal};
 use crate::moves::movable::is_relieved;
-use crate::moves::{allowed, source, wait, wait_to_remove, Action, Ask, PATIENCE_SECS};
+use crate::moves::{Action, Ask, PATIENCE_SECS, allowed, source, wait, wait_to_remove};
 use crate::mutants::mutant;
 use crate::partition::{is_lost, life};
 use crate::waits::Reason;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use std::time::Duration;
 
 pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
@@ -57,7 +57,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
             if !is_relieved(mv)
                 && (has_findings || mv.extra.part::<Proof>().objection.is_some()) =>
         {
-            return refused(view, dp, refusal)
+            return refused(view, dp, refusal);
         }
         Err(Refusal::Needed(why)) => return give_up(why),
         decided => decided,

@@ -1,12 +1,12 @@
 //! What each step of a move changes in its record and in that of the data partition.
 
-use crate::fence::{Fence, APPENDS_CONTINUE};
+use crate::fence::{APPENDS_CONTINUE, Fence};
 use crate::model::{
     DataPartition, Duty, Ending, Leftover, Move, Phase, ReplicaDisk, Task, Transfer,
 };
 use crate::moves::gate::Proof;
-use crate::moves::movable::{is_relieved, leftover, Effect, Stamp};
-use crate::moves::{advance, allowed, attempts, fields, MoveChange};
+use crate::moves::movable::{Effect, Stamp, is_relieved, leftover};
+use crate::moves::{MoveChange, advance, allowed, attempts, fields};
 use crate::mutants::mutant;
 use crate::partition::Partition;
 use crate::wire::reply::ApiError;
@@ -177,11 +177,7 @@ fn first_phase(mv: &mut Move, dp: &DataPartition, old_first: bool, stamp: &Stamp
     let leaves = mv.task.takes_away()
         && !is_relieved(mv)
         && (mv.task == Task::Remove || dp.has_host(&mv.from));
-    if leaves {
-        Phase::Leaving
-    } else {
-        Phase::Joining
-    }
+    if leaves { Phase::Leaving } else { Phase::Joining }
 }
 
 fn roll_back(mv: &mut Move) -> Phase {

@@ -1,7 +1,7 @@
 //! Draining one disk of a data node.
 
 use super::{
-    are_late, check_options, generation, is_in_progress, is_needed, with, without, DrainError,
+    DrainError, are_late, check_options, generation, is_in_progress, is_needed, with, without,
 };
 use crate::ids::PartitionId;
 use crate::limits;
@@ -9,7 +9,7 @@ use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
     IgnoredPartition, Key, Record,
 };
-use crate::moves::disks::{is_on, on_disk, skipped_on, status_with, Tally};
+use crate::moves::disks::{Tally, is_on, on_disk, skipped_on, status_with};
 use crate::moves::fields;
 use crate::moves::mark::DecommissionRequest;
 use crate::state::{State, Txn};

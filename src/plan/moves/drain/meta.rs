@@ -15,8 +15,8 @@ use crate::ids::{PartitionId, Term};
 use crate::meta_partition::leader;
 use crate::model::balance::status;
 use crate::model::{BalancePlan, EmptyNode, Ending, FailedAttempt, MetaPartition, PartitionKind};
-use crate::moves::meta::allowed;
 use crate::moves::UPGRADE_FIRST;
+use crate::moves::meta::allowed;
 use crate::placement::Selectors;
 use crate::state::State;
 use crate::volume::may_be_removed;
@@ -118,7 +118,9 @@ fn may_leave(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result<()
         return Err(stays("ForbidMpDecommission is set"));
     }
     if mp.hosts.len() > usize::from(mp.replica_num) {
-        return Err(stays("the partition has a replica too many: remove one with cfs-master ctl partition remove-replica --meta"));
+        return Err(stays(
+            "the partition has a replica too many: remove one with cfs-master ctl partition remove-replica --meta",
+        ));
     }
     if !state.verifies() {
         return Err(stays(UPGRADE_FIRST));

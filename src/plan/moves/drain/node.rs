@@ -1,10 +1,10 @@
 //! Draining a data node. Each of its disks is drained, and its progress follows from theirs.
 
 use super::disk::{self, DiskDecommission};
-use super::{are_late, check_options, generation, is_in_progress, is_needed, DrainError};
+use super::{DrainError, are_late, check_options, generation, is_in_progress, is_needed};
 use crate::go::List;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, DecommissionType};
-use crate::moves::disks::{holds_data, is_empty, Tally};
+use crate::moves::disks::{Tally, holds_data, is_empty};
 use crate::mutants::mutant;
 use crate::state::{State, Txn};
 use std::collections::BTreeMap;

@@ -1,10 +1,10 @@
 //! Drains on a small cluster. The first data node has partitions 1 and 2 on `/a`, 3 on `/b`, and
 //! none on `/c`.
 
-use super::broken::{remedy, Remedy};
+use super::DrainError;
+use super::broken::{Remedy, remedy};
 use super::disk::{self, DiskDecommission};
 use super::node::{self, NodeDecommission};
-use super::DrainError;
 use crate::ids::{Index, PartitionId};
 use crate::model::CreateIntent;
 use crate::model::{
@@ -12,12 +12,12 @@ use crate::model::{
     IgnoredPartition, MediaType, ReplicaDisk,
 };
 use crate::model::{Ending, Move, PastMove};
-use crate::moves::disks::{leavers, Tally};
+use crate::moves::disks::{Tally, leavers};
 use crate::moves::fields;
 use crate::state::{Outcome, State, Stored, Txn};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{ApiError, errors};
 use crate::wire::report::BadDiskStat;
-use crate::world::{data_addr, World, WALL};
+use crate::world::{WALL, World, data_addr};
 
 struct Cluster(State);
 

@@ -2,14 +2,14 @@
 
 use crate::capability;
 use crate::cluster::Cluster;
-use crate::eligibility::{Chooser, NewReplica, Site, DRAINING, LEFTOVER, MIXED_RELEASES, RELEASE};
+use crate::eligibility::{Chooser, DRAINING, LEFTOVER, MIXED_RELEASES, NewReplica, RELEASE, Site};
 use crate::meta_partition::{leader, live_hosts};
 use crate::model::{MetaPartition, PartitionKind};
 use crate::moves::{BACK_WITHIN, LATE_MAX};
 pub use crate::partition::has_unheard_hosts;
-use crate::partition::{counts_since, members, spread, Partition};
+use crate::partition::{Partition, counts_since, members, spread};
 use crate::quorum::Quorum;
-use crate::wire::reply::{errors, no_node, ApiError};
+use crate::wire::reply::{ApiError, errors, no_node};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -101,7 +101,9 @@ pub fn may_join(
         true => Ok(()),
         false => {
             let (id, count) = (mp.partition_id, members.len());
-            Err(ApiError::internal(format!("meta partition {id} has {live} live replicas, too few for a quorum of {count} raft members including {to}: start the other replicas' nodes")))
+            Err(ApiError::internal(format!(
+                "meta partition {id} has {live} live replicas, too few for a quorum of {count} raft members including {to}: start the other replicas' nodes"
+            )))
         }
     }
 }

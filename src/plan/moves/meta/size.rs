@@ -64,7 +64,7 @@ mod tests {
     use super::*;
     use crate::model::{Move, Phase, Task};
     use crate::wire::report::MetaPartitionReport;
-    use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
+    use crate::world::{World, meta_addr, meta_heartbeat, meta_report};
 
     #[test]
     fn a_node_has_no_room_for_what_other_moves_are_bringing() {

@@ -7,12 +7,12 @@ use crate::ids::NodeId;
 use crate::model::{
     EmptyNode, Ending, GroupVersion, Leftover, MetaPartition, PartitionKind, Phase, Task,
 };
-use crate::moves::stage::{assert_step, events, flawed, no, unknown, Stage, Staged, ID};
+use crate::moves::stage::{ID, Stage, Staged, assert_step, events, flawed, no, unknown};
 use crate::moves::{Ask, MoveChange, Next};
 use crate::wire::peer::Peer;
 use crate::wire::report::MetaPartitionReport;
 use crate::world::choices::for_all;
-use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
+use crate::world::{World, meta_addr, meta_heartbeat, meta_report};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::time::Duration;

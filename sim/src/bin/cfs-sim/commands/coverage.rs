@@ -1,7 +1,7 @@
 //! What a sweep covered: the share of the seeds that had each class of faults, and how often each
 //! crash point was hit.
 
-use super::worker::{Line, CPU_MILLIS};
+use super::worker::{CPU_MILLIS, Line};
 use cfs_master::api::route::Effect;
 use cfs_master::api::table;
 use cfs_master::internal::marks::Branch;
@@ -10,7 +10,7 @@ use cfs_sim::checks::model::Verb;
 use cfs_sim::run::fault::CLASSES;
 use cfs_sim::run::options::Profile;
 use cfs_sim::run::routes;
-use cfs_sim::run::together::{all_pairs, Pair};
+use cfs_sim::run::together::{Pair, all_pairs};
 use cfs_sim::tally::{CONSTANT, MOVE_STEPS, VARIED, VERIFICATIONS};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,11 +89,7 @@ fn print_marks(sums: &BTreeMap<String, u64>) {
         let names = Branch::ALL.iter().map(|mark| format!("{mark:?}"));
         let names: Vec<String> =
             names.filter(|name| !sums.contains_key(&format!("{what}/{name}"))).collect();
-        if names.is_empty() {
-            "none".to_owned()
-        } else {
-            names.join(" ")
-        }
+        if names.is_empty() { "none".to_owned() } else { names.join(" ") }
     };
     let aimed: u64 =
         sums.iter().filter(|(name, _)| name.starts_with("aimed/")).map(|(_, sum)| sum).sum();

@@ -3,7 +3,7 @@
 use super::again;
 use super::sweep::spread;
 use super::worker::{self, Line};
-use cfs_master::mutants::{Mutant, DIRECTIONS, OF_TESTS};
+use cfs_master::mutants::{DIRECTIONS, Mutant, OF_TESTS};
 use cfs_sim::run::options::{Options, Profile};
 use cfs_sim::run::variants::directions;
 

@@ -4,7 +4,7 @@
 use super::again;
 use cfs_sim::run::glimpse::{self, Column};
 use cfs_sim::run::options::{Options, Profile};
-use cfs_sim::run::{cpu_limit, execute, scenario as text, Finished};
+use cfs_sim::run::{Finished, cpu_limit, execute, scenario as text};
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Instant;

@@ -1,6 +1,6 @@
 //! Runs the autopilot's benchmarks on all cores, and prints the worst value of each figure.
 
-use cfs_sim::scale::{a_million_partitions, a_rehearsal, Figure, Scenario, LONG, SCENARIOS};
+use cfs_sim::scale::{Figure, LONG, SCENARIOS, Scenario, a_million_partitions, a_rehearsal};
 
 /// It is timed, so it is no test either.
 const REHEARSE: &str = "rehearse";
@@ -44,7 +44,7 @@ pub fn run(seeds: u64, only: Option<&str>) -> u8 {
         for n in 0..runs[0].1.len() {
             let all = runs.iter().map(|(seed, figures)| (seed, figures[n]));
             let (seed, (name, value, goal)) =
-                all.max_by(|a, b| a.1 .1.total_cmp(&b.1 .1)).expect("a seed");
+                all.max_by(|a, b| a.1.1.total_cmp(&b.1.1)).expect("a seed");
             let is_met = value <= goal;
             println!(
                 "{name} = {value:.3} (goal: at most {goal}; seed {seed}){}",

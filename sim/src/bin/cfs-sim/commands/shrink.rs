@@ -1,7 +1,7 @@
 //! Finds the smallest schedule of a failing seed that still fails in the same way. It cuts the end
 //! of the schedule, then the beginning, then single faults and operations, then idle time.
 
-use super::worker::{apart, Line};
+use super::worker::{Line, apart};
 use cfs_sim::run::options::Options;
 use cfs_sim::run::scenario;
 use cfs_sim::run::shrink::minimize;

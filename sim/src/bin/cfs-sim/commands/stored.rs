@@ -1,7 +1,7 @@
 //! The seeds that CI runs: few, but together they reach all that a large sweep has reached.
 
 use super::sweep;
-use super::worker::{Line, CPU_MILLIS};
+use super::worker::{CPU_MILLIS, Line};
 use cfs_sim::tally::CONSTANT;
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! The requests and faults of a churn.
 
-use super::{Judged, Run, DOWN_AFTER, REPORTED_WITHIN, VOLUME};
+use super::{DOWN_AFTER, Judged, REPORTED_WITHIN, Run, VOLUME};
 use crate::nodes::Kind;
 use crate::run::churn::Act;
 use crate::run::request::AUTH_KEY;

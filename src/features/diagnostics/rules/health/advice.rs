@@ -70,7 +70,7 @@ impl Problem {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{codes, Cases, Severity};
+    use super::super::{Cases, Severity, codes};
 
     fn command(code: &'static str, name: &str) -> Vec<String> {
         let problem = Cases::of([name].iter()).problem(code, Severity::Error, "", "").unwrap();

@@ -2,7 +2,7 @@
 
 use super::{Cases, Severity, Symptom};
 use crate::model::{Autopilot, Brake, Duty, DutyMode};
-use crate::plan::autopilot::{explain, Progress, Status};
+use crate::plan::autopilot::{Progress, Status, explain};
 use crate::plan::waits::Reason;
 use crate::view::units::count;
 
@@ -62,8 +62,11 @@ pub(super) fn notes(record: &Autopilot, status: &Status) -> Vec<String> {
                 count(it.next.len(), "move"),
                 it.next.first()?.cause.text()
             )),
-            (DutyMode::On, Some(brake)) if has_work && brake != Brake::Hold => Some(Reason::DutyHeld { duty: *duty, brake }.to_string()),
-            _ => (it.running > 0).then(|| format!("{name} has {} in flight", count(it.running, "move"))),
+            (DutyMode::On, Some(brake)) if has_work && brake != Brake::Hold => {
+                Some(Reason::DutyHeld { duty: *duty, brake }.to_string())
+            }
+            _ => (it.running > 0)
+                .then(|| format!("{name} has {} in flight", count(it.running, "move"))),
         }
     };
     let hold = record.hold.as_ref().map(|_| explain(Brake::Hold).to_owned());

@@ -1,6 +1,6 @@
 //! All occurrences of a problem. A [`Problem`] names only the first; mutes and incidents need each.
 
-use super::{volume_name, Problem, Severity};
+use super::{Problem, Severity, volume_name};
 use crate::ids::VolumeId;
 use crate::model::PartitionKey;
 use crate::plan::cluster::Cluster;

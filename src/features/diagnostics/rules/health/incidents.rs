@@ -8,9 +8,9 @@ mod room;
 mod tests;
 mod unsteady;
 
+use super::Severity;
 use super::cases::{Case, Symptom};
 use super::cold_start;
-use super::Severity;
 use crate::plan::autopilot::Status;
 use crate::plan::cluster::Cluster;
 use crate::plan::forecast::Forecast;
@@ -78,11 +78,7 @@ fn ctl<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
 
 /// `one` if there is one, otherwise `more`.
 fn agree<'a>(number: usize, one: &'a str, more: &'a str) -> &'a str {
-    if number == 1 {
-        one
-    } else {
-        more
-    }
+    if number == 1 { one } else { more }
 }
 
 fn capitalized(text: &str) -> String {

@@ -1,8 +1,8 @@
 //! A mute hides only the cases that were there when it was set.
 
 use super::cases::{Case, Name, Symptom};
-use crate::model::record::Extension;
 use crate::model::QuietKind;
+use crate::model::record::Extension;
 use crate::plan::cluster::Cluster;
 use crate::plan::maintenance::quiet;
 use serde::{Deserialize, Serialize};

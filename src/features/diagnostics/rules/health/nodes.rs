@@ -1,6 +1,6 @@
 //! What is wrong with storage nodes, their disks and what they hold.
 
-use super::{Cases, Known, Maintained, Severity, Symptom, NEARLY_FULL_PERCENT};
+use super::{Cases, Known, Maintained, NEARLY_FULL_PERCENT, Severity, Symptom};
 use crate::limits::{IDS_LEFT_OUT, NODE_TIMEOUT};
 use crate::model::{DataNode, DecommissionStatus, Duty, PartitionKind};
 use crate::plan::adoption::with_wrong_id;
@@ -13,7 +13,7 @@ use crate::plan::eligibility::Site;
 use crate::plan::liveness::Liveness;
 use crate::plan::moves::disks::on_disk;
 use crate::plan::names::compare;
-use crate::plan::partition::{is_lost, Found, Partition};
+use crate::plan::partition::{Found, Partition, is_lost};
 use crate::plan::strays::Stray;
 use crate::plan::unrecorded::{counter_of, unrecorded};
 use crate::plan::volume::may_be_removed;
@@ -259,7 +259,7 @@ pub(super) fn replicas(
     // A report may be older than the deletion of a partition that these masters have made.
     let may_be_deleted = |it: &Stray<'_>| {
         let last = state.counter(counter_of(it.of.0));
-        !known.had_unrecorded && (last - last % IDS_LEFT_OUT..=last).contains(&it.of.1 .0)
+        !known.had_unrecorded && (last - last % IDS_LEFT_OUT..=last).contains(&it.of.1.0)
     };
     let mut strays: BTreeMap<&str, usize> = BTreeMap::new();
     if state.survey.is_some() && state.restored.is_none() {

@@ -1,12 +1,12 @@
 //! Problems that affect the users of volumes.
 
-use super::{volume_name, Cases, Known, Severity, Symptom, NEARLY_FULL_PERCENT};
+use super::{Cases, Known, NEARLY_FULL_PERCENT, Severity, Symptom, volume_name};
 use crate::limits::GIB;
 use crate::model::{PartitionKind, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::margin::Margins;
 use crate::plan::partition::Found;
-use crate::plan::volume::{used_bytes, Facts};
+use crate::plan::volume::{Facts, used_bytes};
 use crate::plan::writes::takes_new_data;
 use crate::wire::reply::abridged;
 

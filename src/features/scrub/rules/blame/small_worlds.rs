@@ -3,8 +3,8 @@
 use super::*;
 use crate::model::{Move, PastMove};
 use crate::plan::overdue::{Overdue, Restart};
-use crate::plan::world::choices::{all, Choices};
-use crate::plan::world::{data_addr, World};
+use crate::plan::world::choices::{Choices, all};
+use crate::plan::world::{World, data_addr};
 use std::collections::{BTreeMap, BTreeSet};
 
 const EVENTS: usize = 4;
@@ -86,7 +86,7 @@ impl Truth {
         let mut peers = Vec::from_iter(self.replicas.iter().zip(self.hosts().iter().map(peer)));
         peers.sort_by_key(|it| it.0.copied);
         (dp.hosts, dp.peers) = (self.hosts().into(), peers.iter().map(|it| it.1.clone()).collect());
-        for (number, (replica, to)) in (1..).zip(peers).filter(|it| it.1 .0.copied > 0) {
+        for (number, (replica, to)) in (1..).zip(peers).filter(|it| it.1.0.copied > 0) {
             let (partition, last) = (dp.partition_id, Move { to, ..Move::default() });
             world.put(PastMove {
                 number,

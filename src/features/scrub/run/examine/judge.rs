@@ -1,10 +1,10 @@
 //! Gathers the evidence about pages that differ, and turns them into findings.
 
-use super::{is_same_page, lacking, starts, Differences, Examiner, Seen};
+use super::{Differences, Examiner, Seen, is_same_page, lacking, starts};
 use crate::features::scrub::rules::blame::{self, Blame, Crcs, Evidence};
 use crate::features::scrub::rules::lists::Listed;
 use crate::features::scrub::run::restarts;
-use crate::master::compare::{crc_of, Difference};
+use crate::master::compare::{Difference, crc_of};
 use crate::master::fresh::report_now;
 use crate::model::{Finding, PartitionKind};
 use crate::mutants::mutant;

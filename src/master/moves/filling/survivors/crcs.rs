@@ -1,7 +1,7 @@
 //! Waits for the CRCs that nodes compute in the background.
 
-use super::super::extents::{listed_extents, Listing};
-use super::{bytes, Survey, Target};
+use super::super::extents::{Listing, listed_extents};
+use super::{Survey, Target, bytes};
 use crate::limits;
 use crate::master::replica::on;
 use crate::mutants::mutant;

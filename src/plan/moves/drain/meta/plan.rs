@@ -2,7 +2,7 @@
 //!
 //! Its destinations are a forecast until a move begins. A leader of an earlier release follows them.
 
-use super::{target, ACTOR};
+use super::{ACTOR, target};
 use crate::autopilot::{Drains, Refusal};
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;

@@ -2,11 +2,11 @@
 
 use super::super::cases::{Case, Name};
 use super::super::volumes::is_in_use;
-use super::{agree, ctl, Context, Triage, NAMED_MAX};
+use super::{Context, NAMED_MAX, Triage, agree, ctl};
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{Duty, Move, PartitionKey, PartitionKind, Task, VolumeType};
 use crate::mutants::mutant;
-use crate::plan::autopilot::{explain, record_of, Obstacle};
+use crate::plan::autopilot::{Obstacle, explain, record_of};
 use crate::plan::capability::MOVES;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::unverified;
@@ -15,7 +15,7 @@ use crate::plan::moves::allowed::stalls_pair;
 use crate::plan::moves::drain::{is_in_progress, meta};
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
-use crate::plan::partition::{is_lost, Partition, Trouble};
+use crate::plan::partition::{Partition, Trouble, is_lost};
 use crate::plan::waits::Reason;
 use crate::plan::writes::{Budgets, Outlook};
 use crate::state::State;
@@ -335,9 +335,15 @@ impl Triage<'_> {
                 next.extend(
                     is_held.then(|| format!("To rebuild the others: {}", remedy.by_hand.1)),
                 );
-                ("bring the replicas back now, which loses nothing. Only if they are permanently lost, preview a recovery:", with_nodes(&cx.cluster, &["recover"], &gone))
+                (
+                    "bring the replicas back now, which loses nothing. Only if they are permanently lost, preview a recovery:",
+                    with_nodes(&cx.cluster, &["recover"], &gone),
+                )
             } else if is_held {
-                ("bring the replicas back now: no command can recover those without a quorum. If that takes long, rebuild the others:", remedy.by_hand.1)
+                (
+                    "bring the replicas back now: no command can recover those without a quorum. If that takes long, rebuild the others:",
+                    remedy.by_hand.1,
+                )
             } else {
                 (
                     "bring the replicas back now: no command can recover those without a quorum",

@@ -1,10 +1,10 @@
 //! Nodes that are down. Those that have failed together are one incident, and so is a machine, rack or zone whose
 //! nodes are all down, with the masters on its machines.
 
-use super::loss::{with_nodes, Loss, Remedy};
-use super::{agree, ctl, Triage, APART_MAX, NAMED_MAX};
-use crate::model::nodes::DEFAULT_RACK;
+use super::loss::{Loss, Remedy, with_nodes};
+use super::{APART_MAX, NAMED_MAX, Triage, agree, ctl};
 use crate::model::Brake;
+use crate::model::nodes::DEFAULT_RACK;
 use crate::plan::autopilot::{meets_fuse, record_of};
 use crate::plan::cluster::Cluster;
 use crate::plan::placement::machine;

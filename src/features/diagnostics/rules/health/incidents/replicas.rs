@@ -1,7 +1,7 @@
 //! Replicas that have failed on running nodes: with their disk, alone, or by a scrub's finding.
 
-use super::loss::{with_nodes, Loss, Remedy};
-use super::{agree, ctl, Triage, NAMED_MAX};
+use super::loss::{Loss, Remedy, with_nodes};
+use super::{NAMED_MAX, Triage, agree, ctl};
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::broken::fault_of;
 use crate::plan::copies::is_condemned;
@@ -30,8 +30,14 @@ impl Triage<'_> {
             .and_then(|it| fault_of(it, cx.cluster.data_node(node), path));
         let (first, meanwhile) = match fault {
             _ if loss.partitions.is_empty() => ("", "replace the disk (docs/operating/nodes.md)"),
-            Some("broken") => ("move its replicas to other nodes, then replace the disk:", "replace the disk when its replicas have been rebuilt"),
-            _ => ("mount it and restart the node. If the disk is dead, rebuild its replicas, then replace it:", "mount it and restart the node. If the disk is dead, replace it when its replicas have been rebuilt"),
+            Some("broken") => (
+                "move its replicas to other nodes, then replace the disk:",
+                "replace the disk when its replicas have been rebuilt",
+            ),
+            _ => (
+                "mount it and restart the node. If the disk is dead, rebuild its replicas, then replace it:",
+                "mount it and restart the node. If the disk is dead, replace it when its replicas have been rebuilt",
+            ),
         };
         let by_hand = (first, ctl(["disk", "drain", node, path, "--wait"]));
         let mut it = self.tell(&loss, &nodes, Remedy { waits_for: None, meanwhile, by_hand });
@@ -56,7 +62,10 @@ impl Triage<'_> {
             PartitionKind::Meta => is_lost(&cx.cluster, &*state.meta_partitions[&id], node),
         });
         let meanwhile = "nothing if the node has just started. Otherwise check its disks";
-        let by_hand = ("unless the node is still loading them (docs/operating/failures.md), preview their recovery:", with_nodes(&cx.cluster, &["recover"], &nodes));
+        let by_hand = (
+            "unless the node is still loading them (docs/operating/failures.md), preview their recovery:",
+            with_nodes(&cx.cluster, &["recover"], &nodes),
+        );
         let mut it = self.tell(&loss, &nodes, Remedy { waits_for: None, meanwhile, by_hand });
         it.cause = format!(
             "{} {} running without some replicas",

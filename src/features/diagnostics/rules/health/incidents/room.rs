@@ -1,6 +1,6 @@
 //! Full data disks and full meta memory: one incident for each resource.
 
-use super::{agree, ctl, Triage, NAMED_MAX};
+use super::{NAMED_MAX, Triage, agree, ctl};
 use crate::model::{Duty, PartitionKind};
 use crate::plan::capacity::Verdict;
 use crate::view::capacity::{place, remedy};
@@ -54,10 +54,16 @@ impl Triage<'_> {
         full: &[&Verdict],
     ) -> Incident {
         let (state, effect) = match (code, kind) {
-            ("NODE_OUT_OF_MEMORY", _) => ("beyond the configured memory", "clients can still create files, so memory keeps growing until the kernel kills a node"),
+            ("NODE_OUT_OF_MEMORY", _) => (
+                "beyond the configured memory",
+                "clients can still create files, so memory keeps growing until the kernel kills a node",
+            ),
             ("NODE_FULL", PartitionKind::Meta) => ("short of memory", "they get no new partitions"),
             ("NODE_FULL", PartitionKind::Data) => ("full", "their partitions take no new data"),
-            _ => ("running out of disk space", "none on clients so far. The partitions of a full disk take no new data"),
+            _ => (
+                "running out of disk space",
+                "none on clients so far. The partitions of a full disk take no new data",
+            ),
         };
         let number = count(nodes.len(), &format!("{} node", kind.word()));
         let mut it = Incident {

@@ -1,4 +1,4 @@
-use super::super::{mutes, symptoms, Known, Masters, Muted};
+use super::super::{Known, Masters, Muted, mutes, symptoms};
 use super::*;
 use crate::ids::NodeId;
 use crate::model::{
@@ -7,7 +7,7 @@ use crate::model::{
 };
 use crate::plan::autopilot::Obstacle;
 use crate::plan::data_partition::check_volume;
-use crate::plan::world::{data_addr, data_heartbeat, meta_heartbeat, World};
+use crate::plan::world::{World, data_addr, data_heartbeat, meta_heartbeat};
 use std::time::Duration;
 
 /// Five nodes. The first three hold one partition.
@@ -114,7 +114,9 @@ fn a_machine_is_one_incident_with_its_master_however_far_apart_its_nodes_have_fa
         .unwrap();
     assert_eq!(
         it.cause,
-        format!("2 nodes on machine 10.1.1.3 have been down for 30 s: {meta}, {data}; so is master {master}")
+        format!(
+            "2 nodes on machine 10.1.1.3 have been down for 30 s: {meta}, {data}; so is master {master}"
+        )
     );
 }
 

@@ -1,6 +1,6 @@
 //! Nodes and disks that work, but slowly or not for long.
 
-use super::{agree, ctl, Triage, NAMED_MAX};
+use super::{NAMED_MAX, Triage, agree, ctl};
 use crate::plan::slow::{self, Steering};
 use crate::view::autopilot::steering_text;
 use crate::view::incident::Incident;
