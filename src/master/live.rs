@@ -117,6 +117,13 @@ pub struct Held<'a> {
     _counted: work::Locked,
 }
 
+impl Held<'_> {
+    /// Hands the lock to a waiting thread. After a plain drop, a loop can take it back first, every time.
+    pub(crate) fn unlock_fair(self) {
+        MutexGuard::unlock_fair(self.live);
+    }
+}
+
 impl Deref for Held<'_> {
     type Target = Live;
 

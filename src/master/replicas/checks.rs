@@ -165,6 +165,7 @@ fn check_scope(master: &Master, moment: &Moment, volume: &Volume, scope: &mut Sc
                 live.changed.recheck(state, dp, moment.now);
             }
         }
+        live.unlock_fair();
         found
     };
     if !is_large(state, id) {
