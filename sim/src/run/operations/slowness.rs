@@ -28,15 +28,24 @@ impl Desk {
         match self.stream.below(4) {
             0 => self.slow_under_load(&hosts[0]).await?,
             1 => self.slow_together(&hosts[..2]).await?,
-            2 if self.fleet().release(&hosts[0]) >= Release::V3_5_1 => {
-                self.slow_disk(&hosts[0]).await?
-            }
+            2 if self.has_comparable_disks(&hosts[0]) => self.slow_disk(&hosts[0]).await?,
             _ => self.slow_alone(&hosts[0]).await?,
         }
         self.pilot("set?duty=slow&mode=advise").await?;
         self.pass(RECOVERED_WITHIN).await?;
         self.writer = writer;
         Ok(())
+    }
+
+    /// Nodes report their disks from v3.5.1 on, and a disk is judged only beside those of two peers.
+    fn has_comparable_disks(&self, addr: &str) -> bool {
+        let fleet = self.fleet();
+        let reports_disks = |addr: &str| fleet.release(addr) >= Release::V3_5_1;
+        let all = Vec::from_iter(self.nodes(Kind::Data).into_iter().map(|it| it.addr));
+        let peers = all.iter().filter(|it| *it != addr && fleet.zone_of(it) == fleet.zone_of(addr));
+        let peers = peers.filter(|it| reports_disks(it) && !fleet.held(it).is_empty());
+        // Without older nodes, a small zone has peers in other zones.
+        all.iter().all(|it| reports_disks(it)) || (reports_disks(addr) && peers.count() >= 2)
     }
 
     /// The nodes stop for 2 s of every 3.
