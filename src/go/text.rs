@@ -5,6 +5,8 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
+use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory as _};
+
 /// `%v` of a float64: the shortest digits that read back, with an exponent below 0.0001 and from a
 /// million on (`1e+06`).
 pub fn float(v: f64) -> String {
@@ -83,10 +85,10 @@ pub fn quote(text: &str) -> String {
     out
 }
 
-/// Go's `unicode.IsPrint`: letters, marks, numbers, punctuation, symbols and the space. The escapes
-/// of Rust's Debug follow the same classes for any character but the first of a text.
+/// Go's `unicode.IsPrint`: letters, marks, numbers, punctuation, symbols and the space.
 fn is_print(c: char) -> bool {
-    matches!(c, ' '..='~') || (!c.is_ascii() && !format!("a{c}").escape_debug().any(|c| c == '\\'))
+    use GeneralCategoryGroup::{Other, Separator};
+    c == ' ' || !matches!(c.general_category_group(), Separator | Other)
 }
 
 /// Text of bytes: each byte that is not UTF-8 becomes U+FFFD. Copied only if there is one.
