@@ -374,8 +374,12 @@ fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
         _ => mv.failures.into(),
     };
     let renewed = match work {
-        // A restart of its node can lose another request.
-        Work::Leftover((.., addr)) => ground.fleet.epoch(addr).map(|it| it.0),
+        // A restart of its node can lose another request, and a host that was down gets a forced removal of its own.
+        Work::Leftover((kind, id, addr)) => {
+            let hosts = ground.hosts((*kind, *id), &[]);
+            let starts = hosts.iter().filter_map(|it| ground.fleet.started(it.addr));
+            ground.fleet.epoch(addr).map(|it| starts.fold(it.0, i64::max))
+        }
         // Each planned restart renews its brake.
         _ if brake == Some(Brake::Maintenance) => {
             Kept::of(&record_of(ground.state)).restart_prepared
