@@ -54,10 +54,26 @@ def drain(site: Site, random: Random) -> None:
     site.kill(data)
 
 
+def remove_disputed(site: Site, volume: str) -> None:
+    """A restart can leave different bytes that no file uses. While such a finding is uncertain,
+    the operator has to choose the replica that goes."""
+    hosts = {it["PartitionID"]: it["Hosts"] for it in site.partitions(volume)}
+    for it in site.masters.get("/scrub/status", format="json")["Findings"]:
+        partition, node = it["PartitionID"], it["Nodes"][0]
+        if it["Certain"] or len(hosts.get(partition, [])) < 3 or node not in hosts[partition]:
+            continue
+        _, said = site.ctl("files", "--findings")
+        require(said.startswith("0 of "), f"the replicas of a file differ: {said}")
+        site.order("partition", "remove-replica", str(partition), node, "--force", "--yes")
+        return
+
+
 def counts(site: Site, _: Random) -> None:
     """Two volumes swap their replica counts. The Go master leaves their partitions as they are."""
 
     def are_reached() -> bool:
+        if wanted:
+            remove_disputed(site, "plain")
         return all(
             len(it["Hosts"]) == wanted[name] for name in wanted for it in site.partitions(name)
         )
