@@ -1,32 +1,62 @@
-//! `released/format-3-parts` is the store of format 3 after e13ceffe has led it. Requests set some
-//! extension parts, and the others were committed through that release's library.
+//! Two stores of format 3 with extension parts. e13ceffe has led the one in `released/format-3-parts`, and 1.0.0
+//! the one in `released/format-3-1.0.0`. Requests set some parts, and the others were committed through that
+//! release's library.
 
 use super::{Records, copy, get, master_of_format_3, records};
 use crate::masters::Masters;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// The start of a key, and the parts of such a record.
-const PARTS: [(&str, &[&str]); 9] = [
-    ("~autopilot", &["handover", "kept", "slow"]),
-    ("~damage#", &["proven"]),
-    ("~move#", &["displaced", "hidden-source", "origin", "paused", "settling"]),
-    ("#dn#", &["running-id"]),
-    ("#mn#", &["running-id"]),
-    ("~grant#", &["relays-browsers"]),
-    ("~integrity", &["meta", "overdue", "reading", "starts", "windows"]),
-    ("~quiet#", &["muted"]),
-    ("#vol#", &["RemovesReplicas"]),
-];
-
-fn released(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/format-3-parts").join(name)
+/// A folder, and the parts of its records by the start of their keys.
+struct Fixture {
+    folder: &'static str,
+    parts: &'static [(&'static str, &'static [&'static str])],
 }
 
-fn parts() -> impl Iterator<Item = (&'static str, &'static str)> {
-    PARTS.into_iter().flat_map(|(kind, names)| names.iter().map(move |name| (kind, *name)))
+const E13CEFFE: Fixture = Fixture {
+    folder: "format-3-parts",
+    parts: &[
+        ("~autopilot", &["handover", "kept", "slow"]),
+        ("~damage#", &["proven"]),
+        ("~move#", &["displaced", "hidden-source", "origin", "paused", "settling"]),
+        ("#dn#", &["running-id"]),
+        ("#mn#", &["running-id"]),
+        ("~grant#", &["relays-browsers"]),
+        ("~integrity", &["meta", "overdue", "reading", "starts", "windows"]),
+        ("~quiet#", &["muted"]),
+        ("#vol#", &["RemovesReplicas"]),
+    ],
+};
+
+const V1_0_0: Fixture = Fixture {
+    folder: "format-3-1.0.0",
+    parts: &[
+        ("~autopilot", &["handover", "kept", "last-sizes", "local-clients", "slow"]),
+        ("~damage#", &["fence", "proven", "unlisted"]),
+        ("~left#", &["undoable"]),
+        ("~move#", &["displaced", "fence", "forced", "hidden-source", "origin", "paused"]),
+        ("~move#", &["proof", "settling"]),
+        ("#dn#", &["running-id"]),
+        ("#mn#", &["running-id"]),
+        ("~grant#", &["relays-browsers"]),
+        ("~integrity", &["backups", "corrupt", "meta", "overdue", "reading", "restored-at"]),
+        ("~integrity", &["starts", "windows"]),
+        ("~quiet#", &["muted"]),
+        ("#vol#", &["RemovesReplicas"]),
+    ],
+};
+
+impl Fixture {
+    fn file(&self, name: &str) -> PathBuf {
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(self.folder).join(name)
+    }
+
+    fn parts(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        self.parts.iter().flat_map(|(kind, names)| names.iter().map(move |name| (*kind, *name)))
+    }
 }
 
 fn find<'a>(records: &'a Records, kind: &str, name: &str) -> Option<&'a Value> {
@@ -52,7 +82,7 @@ fn restore(lab: &Masters, backup: &Path, flags: &[&str]) -> Output {
 /// The backup, unpacked, with one part edited.
 fn edited(lab: &Masters, (kind, name): (&str, &str), edit: fn(&mut Value)) -> PathBuf {
     let mut text = String::new();
-    let packed = std::fs::File::open(released("records.backup.gz")).unwrap();
+    let packed = std::fs::File::open(V1_0_0.file("records.backup.gz")).unwrap();
     flate2::read::GzDecoder::new(packed).read_to_string(&mut text).unwrap();
     let line = text.lines().find(|it| it.starts_with(kind) && it.contains(&format!("{name:?}:")));
     let (_, old) = line.unwrap().split_once('\t').unwrap();
@@ -63,10 +93,10 @@ fn edited(lab: &Masters, (kind, name): (&str, &str), edit: fn(&mut Value)) -> Pa
     file
 }
 
-/// Starts the master, which shows the settings as e13ceffe did and keeps what operators have stored.
-async fn assert_is_whole(lab: &mut Masters, store: &Path) {
+/// Starts the master, which shows the settings as that release did and keeps what operators have stored.
+async fn assert_is_whole(fixture: &Fixture, lab: &mut Masters, store: &Path) {
     let then: Value =
-        serde_json::from_slice(&std::fs::read(released("answers.json")).unwrap()).unwrap();
+        serde_json::from_slice(&std::fs::read(fixture.file("answers.json")).unwrap()).unwrap();
     let before = records(store).await;
     lab.start(1).unwrap();
     let history = "/moves?history=true";
@@ -77,36 +107,42 @@ async fn assert_is_whole(lab: &mut Masters, store: &Path) {
     lab.kill(1).await;
     let after = records(store).await;
     // The leader's rounds advance these.
-    let changing = ["kept", "muted", "overdue", "slow", "starts"];
-    for (kind, name) in parts().filter(|(_, name)| !changing.contains(name)) {
+    let changing = ["kept", "last-sizes", "muted", "overdue", "slow", "starts"];
+    for (kind, name) in fixture.parts().filter(|(_, name)| !changing.contains(name)) {
+        assert!(find(&before, kind, name).is_some(), "{name}");
         assert_eq!(find(&after, kind, name), find(&before, kind, name), "{name}");
     }
 }
 
 #[tokio::test]
 async fn a_master_continues_with_every_part() {
-    let (mut lab, store) = master_of_format_3(241);
-    copy(released("store"), &store);
-    copy(released("wal"), Path::new(lab.config(1)["walDir"].as_str().unwrap()));
-    let stored = records(&store).await;
-    for (kind, name) in parts() {
-        assert!(find(&stored, kind, name).is_some(), "{name}");
+    assert_eq!(BTreeSet::from_iter(V1_0_0.parts().map(|(_, name)| name)).len(), 28);
+    for fixture in [E13CEFFE, V1_0_0] {
+        let (mut lab, store) = master_of_format_3(241);
+        copy(fixture.file("store"), &store);
+        copy(fixture.file("wal"), Path::new(lab.config(1)["walDir"].as_str().unwrap()));
+        let stored = records(&store).await;
+        for (kind, name) in fixture.parts() {
+            assert!(find(&stored, kind, name).is_some(), "{name}");
+        }
+        assert_is_whole(&fixture, &mut lab, &store).await;
     }
-    assert_is_whole(&mut lab, &store).await;
 }
 
 #[tokio::test]
 async fn a_master_starts_on_a_backup_with_every_part() {
-    let (mut lab, store) = master_of_format_3(242);
-    let ended = restore(&lab, &released("records.backup.gz"), &[]);
-    assert!(ended.status.success(), "{ended:?}");
-    assert_is_whole(&mut lab, &store).await;
+    for fixture in [E13CEFFE, V1_0_0] {
+        let (mut lab, store) = master_of_format_3(242);
+        let ended = restore(&lab, &fixture.file("records.backup.gz"), &[]);
+        assert!(ended.status.success(), "{ended:?}");
+        assert_is_whole(&fixture, &mut lab, &store).await;
+    }
 }
 
 #[test]
 fn check_names_every_unreadable_part() {
     let (lab, _) = master_of_format_3(243);
-    for part @ (_, name) in parts() {
+    for part @ (_, name) in V1_0_0.parts() {
         let file = edited(&lab, part, |it| *it = json!("x"));
         let ended = daemon().arg("check").arg(file).output().unwrap();
         let said = String::from_utf8_lossy(&ended.stdout);
