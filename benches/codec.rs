@@ -4,8 +4,8 @@
 //! Goal: header work of a heartbeat packet below 1 µs.
 
 use bytes::Bytes;
+use cfs_master::go;
 use cfs_master::ids::{NodeId, PartitionId};
-use cfs_master::wire::gojson;
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::packet::Packet;
 use cfs_master::wire::peer::Peer;
@@ -68,7 +68,7 @@ fn posted() -> Vec<u8> {
         response,
         ..AdminTask::default()
     };
-    gojson::to_vec(&task).expect("a report of our own has a form")
+    go::json::to_vec(&task).expect("a report of our own has a form")
 }
 
 fn packets(c: &mut Criterion) {
@@ -89,15 +89,15 @@ fn packets(c: &mut Criterion) {
 fn json(c: &mut Criterion) {
     let task = heartbeat();
     let encoded = task.clone().into_encoded().expect("a request of our own has a form");
-    let text = gojson::to_vec(&task).expect("a request of our own has a form");
+    let text = go::json::to_vec(&task).expect("a request of our own has a form");
     let mut group = c.benchmark_group("heartbeat task");
     group.throughput(Throughput::Bytes(text.len() as u64));
-    group.bench_function("write", |b| b.iter(|| gojson::to_vec(black_box(&task))));
+    group.bench_function("write", |b| b.iter(|| go::json::to_vec(black_box(&task))));
     group.bench_function("write, request shared", |b| {
-        b.iter(|| gojson::to_vec(black_box(&encoded)))
+        b.iter(|| go::json::to_vec(black_box(&encoded)))
     });
     group.bench_function("read", |b| {
-        b.iter(|| gojson::from_slice::<AdminTask<HeartBeatRequest>>(black_box(&text)))
+        b.iter(|| go::json::from_slice::<AdminTask<HeartBeatRequest>>(black_box(&text)))
     });
     group.finish();
 }

@@ -4,7 +4,7 @@
 //! operation, [`plan`] decides, [`raft`] replicates the change, [`state`] applies it to the records
 //! of [`model`], and [`view`] makes the reply.
 //!
-//! The lower layers are crates of their own; their released items are re-exported here. ARCHITECTURE.md explains the layers.
+//! The lower layers are crates of their own; they are re-exported here. ARCHITECTURE.md explains the layers.
 //!
 //! * [`ids`], [`limits`]: typed IDs, and the limits that several files share.
 //! * [`go`]: how Go reads and writes JSON, numbers, forms and times. Knows nothing of CubeFS.
@@ -34,42 +34,30 @@
 pub mod api;
 pub mod config;
 #[cfg(feature = "simulation")]
-#[doc(hidden)]
 pub mod embedded;
 pub mod features;
-#[doc(hidden)]
 pub mod inspect;
+pub mod limits;
 pub mod master;
 pub mod mutants;
 pub mod nodes;
 pub mod observe;
 mod offline;
-mod released;
-#[path = "limits.rs"]
-mod shared_limits;
 pub mod stand_ins;
 pub mod start;
-#[doc(hidden)]
 pub mod verifier;
-#[path = "view/mod.rs"]
-mod views;
+pub mod view;
 
+pub use cfs_master_base::{ids, marks, quorum, version};
+pub use cfs_master_env as env;
+pub use cfs_master_go as go;
+pub use cfs_master_model as model;
+pub use cfs_master_plan as plan;
+pub use cfs_master_raft as raft;
+pub use cfs_master_state as state;
+pub use cfs_master_wire as wire;
 pub use offline::{import, rebuild, restore};
-pub use released::crates::{env, go, ids, marks, model, plan, raft, state, wire};
-pub use released::{limits, view};
 
 #[cfg(doctest)]
 #[doc = include_str!("../docs/reference/library.md")]
 struct LibraryPage;
-
-/// What the daemon, the simulation and the tests need beyond the released items. It changes without notice.
-#[doc(hidden)]
-pub mod internal {
-    pub use cfs_master_base::{marks, quorum::Quorum, version};
-    pub use cfs_master_env as env;
-    pub use cfs_master_model as model;
-    pub use cfs_master_plan as plan;
-    pub use cfs_master_raft as raft;
-    pub use cfs_master_state as state;
-    pub use cfs_master_wire as wire;
-}

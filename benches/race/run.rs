@@ -9,7 +9,8 @@ use crate::polls::Callers;
 use crate::stores::Stores;
 use crate::{Size, floor, traffic};
 use cfs_master::env::{Purpose, tokio::production};
-use cfs_master::limits::{FIRST_REPORTS_A_ROUND, HEARTBEAT_INTERVAL};
+use cfs_master::limits::HEARTBEAT_INTERVAL;
+use cfs_master::master::live::FIRST_REPORTS_A_ROUND;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 

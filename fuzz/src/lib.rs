@@ -5,6 +5,5 @@
 #![forbid(unsafe_code)]
 
 #[cfg(feature = "master")]
-#[doc(hidden)]
 pub mod parsers;
 pub mod targets;

@@ -5,7 +5,7 @@
 //! functions.
 
 use bytes::Bytes;
-use cfs_master_wire::gojson;
+use cfs_master_go as go;
 use cfs_master_wire::opcode::Opcode;
 use cfs_master_wire::packet::{PROTO_VERSION, Packet};
 use cfs_master_wire::report::{Incoming, MetaPartitionLoadResponse, Response};
@@ -43,19 +43,19 @@ pub fn admin_task(bytes: &[u8]) {
     {
         reads_back(task.opcode, response);
     }
-    if let Ok(task) = gojson::from_slice::<AdminTask<Box<RawValue>>>(bytes) {
+    if let Ok(task) = go::json::from_slice::<AdminTask<Box<RawValue>>>(bytes) {
         let again: AdminTask<Box<RawValue>> =
-            gojson::from_slice(&gojson::to_vec(&task).expect("raw JSON is written"))
+            go::json::from_slice(&go::json::to_vec(&task).expect("raw JSON is written"))
                 .expect("and read");
         assert_eq!((again.id, again.request.get()), (task.id, task.request.get()));
     }
     task_reads_back::<HeartBeatRequest>(bytes);
     task_reads_back::<CreateDataPartitionRequest>(bytes);
     task_reads_back::<LcNodeRuleTaskRequest>(bytes);
-    if let Ok(reply) = gojson::from_slice::<MetaPartitionLoadResponse>(bytes) {
-        let json = gojson::to_vec(&reply).expect("what JSON holds has a form");
+    if let Ok(reply) = go::json::from_slice::<MetaPartitionLoadResponse>(bytes) {
+        let json = go::json::to_vec(&reply).expect("what JSON holds has a form");
         assert_eq!(
-            gojson::from_slice::<MetaPartitionLoadResponse>(&json).expect("our own form"),
+            go::json::from_slice::<MetaPartitionLoadResponse>(&json).expect("our own form"),
             reply
         );
     }
@@ -63,18 +63,18 @@ pub fn admin_task(bytes: &[u8]) {
 
 fn reads_back(opcode: Opcode, response: Response) {
     let json = match &response {
-        Response::DataNodeHeartbeat(response) => gojson::to_string(response),
-        Response::LoadDataPartition(response) => gojson::to_string(response),
-        Response::DeleteDataPartition(response) => gojson::to_string(response),
-        Response::MetaNodeHeartbeat(response) => gojson::to_string(response),
-        Response::DeleteMetaPartition(response) => gojson::to_string(response),
-        Response::UpdateMetaPartition(response) => gojson::to_string(response),
-        Response::VersionOperation(response) => gojson::to_string(response),
-        Response::LcNodeHeartbeat(response) => gojson::to_string(response),
-        Response::LcNodeScan(response) => gojson::to_string(response),
-        Response::SnapshotVerDel(response) => gojson::to_string(response),
-        Response::FlashNodeHeartbeat(response) => gojson::to_string(response),
-        Response::FlashNodeScan(response) => gojson::to_string(response),
+        Response::DataNodeHeartbeat(response) => go::json::to_string(response),
+        Response::LoadDataPartition(response) => go::json::to_string(response),
+        Response::DeleteDataPartition(response) => go::json::to_string(response),
+        Response::MetaNodeHeartbeat(response) => go::json::to_string(response),
+        Response::DeleteMetaPartition(response) => go::json::to_string(response),
+        Response::UpdateMetaPartition(response) => go::json::to_string(response),
+        Response::VersionOperation(response) => go::json::to_string(response),
+        Response::LcNodeHeartbeat(response) => go::json::to_string(response),
+        Response::LcNodeScan(response) => go::json::to_string(response),
+        Response::SnapshotVerDel(response) => go::json::to_string(response),
+        Response::FlashNodeHeartbeat(response) => go::json::to_string(response),
+        Response::FlashNodeScan(response) => go::json::to_string(response),
         Response::Other => return,
     };
     let json = json.expect("what JSON holds has a form");
@@ -85,8 +85,8 @@ fn task_reads_back<Q>(bytes: &[u8])
 where
     Q: serde::Serialize + serde::de::DeserializeOwned + Default + PartialEq + std::fmt::Debug,
 {
-    if let Ok(task) = gojson::from_slice::<AdminTask<Q>>(bytes) {
-        let json = gojson::to_vec(&task).expect("what JSON holds has a form");
-        assert_eq!(gojson::from_slice::<AdminTask<Q>>(&json).expect("our own form"), task);
+    if let Ok(task) = go::json::from_slice::<AdminTask<Q>>(bytes) {
+        let json = go::json::to_vec(&task).expect("what JSON holds has a form");
+        assert_eq!(go::json::from_slice::<AdminTask<Q>>(&json).expect("our own form"), task);
     }
 }

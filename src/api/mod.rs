@@ -24,7 +24,6 @@ pub use load::limiter;
 pub(crate) use load::{cache, share};
 use load::{joined, long_reads, timings, workers};
 use routing::scrutiny;
-#[doc(hidden)]
 pub use routing::typed;
 pub(crate) use routing::v3_6;
 pub use routing::{openapi, params, reply, request, route, table};

@@ -6,6 +6,5 @@ pub mod log_targets;
 pub mod marks;
 pub mod mutants;
 pub mod quorum;
-#[doc(hidden)]
 pub mod spans;
 pub mod version;

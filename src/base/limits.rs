@@ -8,7 +8,6 @@ pub use small::*;
 use std::time::Duration;
 
 /// Whether debug assertions are checked. The simulation checks them in every profile.
-#[doc(hidden)]
 pub const ASSERTS: bool = cfg!(any(debug_assertions, feature = "simulation"));
 
 // ---- raft
@@ -58,7 +57,6 @@ pub const GROUP_VERSION: u32 = 4;
 /// New ids begin so far above the last one of a backup.
 pub const IDS_LEFT_OUT: u64 = 1_000_000;
 /// A restore skips up to so many more meta partition ids, one for each second of its clock.
-#[doc(hidden)]
 pub const META_IDS_STAGGERED: u64 = 10_000;
 /// A node has loaded its replicas within this time after its start.
 pub const NODE_LOADS_WITHIN: Duration = Duration::from_secs(600);

@@ -4,7 +4,6 @@
 macro_rules! marks {
     ($($(#[$doc:meta])* $name:ident,)* ; $($(#[$later_doc:meta])* $later:ident,)*) => {
         /// A rare branch.
-        #[doc(hidden)]
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[cfg_attr(feature = "simulation", derive(serde::Serialize, serde::Deserialize))]
         pub enum Branch {

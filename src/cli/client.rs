@@ -7,7 +7,7 @@ use cfs_master::api::client::{Client, ClientError};
 use cfs_master::api::route::TICKET;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Env, saved, tls};
-use cfs_master::internal::wire::verdict::AGE_HEADER;
+use cfs_master::wire::verdict::AGE_HEADER;
 use clap::Args;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
 use http::{Method, Request, Response, StatusCode};

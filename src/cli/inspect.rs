@@ -3,9 +3,9 @@
 use super::client::plain_address;
 use cfs_master::env::tokio::production;
 use cfs_master::inspect::{Feed, Inspection, RATE_DEFAULT, Source};
-use cfs_master::internal::wire::verdict::Verdict;
 use cfs_master::model::ScrubSettings;
 use cfs_master::wire::reply::{inert, printable};
+use cfs_master::wire::verdict::Verdict;
 use clap::{ArgGroup, Args, value_parser};
 use serde_json::{Value, json};
 use std::convert::Infallible;

@@ -125,7 +125,6 @@ pub type Names = Arc<OnceLock<Vec<String>>>;
 pub type Stream = Box<dyn Io>;
 
 /// A stream whose first bytes have been peeked at.
-#[doc(hidden)]
 impl Io for ::tokio::io::BufReader<Stream> {
     fn abort(&mut self) {
         self.get_mut().abort();

@@ -254,7 +254,6 @@ impl Catalog {
 
     /// The data partitions whose copy only the Go leader's memory knows of, as after `/dataReplica/add`. Its successor
     /// would take that copy for complete.
-    #[doc(hidden)]
     pub fn unrecorded_copies(&self, stored: &State) -> Vec<PartitionId> {
         let is_unrecorded = |id: &PartitionId| {
             stored.data_partitions.get(id).is_some_and(|it| {

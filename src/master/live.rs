@@ -1,35 +1,26 @@
 //! What a leader knows besides the replicated state. Memory only: a new leader starts empty.
 
-use super::ongoing::{InFlight, Ongoing};
+use super::ongoing::InFlight;
 use super::{adoption, checks, cleanup, empty_partitions, loading, marking, moves};
 use super::{replica, safeguards, version};
 use crate::env::Mono;
 use crate::features::memory::Memory;
-use crate::go::List;
-use crate::ids::{PartitionId, VolumeId};
 use crate::limits::{self, work};
 use crate::master::probe;
+use crate::model::PartitionKind;
 use crate::model::topology::zone_or_default;
-use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::autopilot::Pilot;
-use crate::plan::changed::{Changed, Checked};
+use crate::plan::changed::Changed;
 use crate::plan::liveness::Liveness;
-use crate::plan::meta_contents::Differences;
-use crate::plan::meta_partition::Split;
 use crate::plan::moves::replica_meta::Watch;
-use crate::plan::partition::Found;
 use crate::plan::placement::Selectors;
 use crate::plan::reports::Reports;
 use crate::plan::slow::Marks;
-use crate::plan::statistics::Statistics;
 use crate::state::State;
-use crate::wire::report::MetaPartitionLoadResponse;
 use parking_lot::{Mutex, MutexGuard};
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 /// A new leader asks for the reports of so many data partitions in one round of heartbeats.
 pub const FIRST_REPORTS_A_ROUND: usize = 150_000;
@@ -61,35 +52,6 @@ pub struct Live {
     /// Held while a rehearsal runs on a copy of the cluster.
     pub(super) rehearsing: Arc<futures::lock::Mutex<()>>,
     pub features: Memory,
-    // Released fields that the master neither reads nor writes.
-    #[deprecated = "always empty"]
-    pub checked: [Checked; 4],
-    #[deprecated = "always empty"]
-    pub found: Found,
-    #[deprecated = "always empty"]
-    pub creating: Ongoing<PartitionKey>,
-    #[deprecated = "always empty"]
-    pub creating_volumes: Ongoing<VolumeId>,
-    #[deprecated = "always empty"]
-    pub undiscarding: Ongoing<PartitionId>,
-    #[deprecated = "always empty"]
-    pub buried: BTreeSet<(PartitionKind, PartitionId, String)>,
-    #[deprecated = "always empty"]
-    pub burials: usize,
-    #[deprecated = "always empty"]
-    pub tombstones_since: BTreeMap<PartitionKey, Mono>,
-    #[deprecated = "always empty"]
-    pub auto_created: BTreeMap<VolumeId, Duration>,
-    #[deprecated = "always empty"]
-    pub ranges_to_change: BTreeMap<VolumeId, (Option<Split>, Option<PartitionId>)>,
-    #[deprecated = "always empty"]
-    pub deletions: BTreeMap<VolumeId, Mono>,
-    #[deprecated = "always empty"]
-    pub statistics: Arc<Statistics>,
-    #[deprecated = "always empty"]
-    pub loaded: BTreeMap<PartitionId, List<MetaPartitionLoadResponse>>,
-    #[deprecated = "always empty"]
-    pub unlike: BTreeMap<PartitionId, Differences>,
 }
 
 /// The memory of a master, and how often it was changed.
@@ -156,7 +118,6 @@ impl Live {
         Self { reports, features: Memory::new(now.0), ..Self::default() }
     }
 
-    #[doc(hidden)]
     pub fn pilot(&self) -> Arc<Mutex<Pilot>> {
         self.features.autopilot.pilot.clone()
     }

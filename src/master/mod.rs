@@ -19,7 +19,6 @@ pub(crate) mod mirror;
 pub mod moment;
 pub mod moves;
 mod nodes;
-#[doc(hidden)]
 pub mod rehearsal;
 mod replicas;
 pub mod setting_history;
@@ -30,7 +29,7 @@ mod volumes;
 pub use access::{audit, caller, rights, users};
 use group::speculative;
 pub use group::{commit, machine, masters, safeguards, version};
-pub(crate) use group::{instance, standby, standstill};
+pub(crate) use group::{instance, standby};
 pub(crate) use nodes::probe;
 pub use nodes::{admission, fault_domains, fresh, heartbeat, register, reported, senders};
 use replicas::ongoing;

@@ -41,20 +41,17 @@ record! {
 }
 
 impl BalancePlan {
-    #[doc(hidden)]
     pub fn is_running(&self) -> bool {
         self.status == status::RUNNING
     }
 
     /// The partitions whose moves are all done.
-    #[doc(hidden)]
     pub fn count_done(&self) -> i64 {
         let is_done = |it: &&PartitionBalance| it.moves.iter().all(|mv| mv.status == status::DONE);
         self.plan.iter().filter(is_done).count() as i64
     }
 
     /// The plan, ended at this unix time.
-    #[doc(hidden)]
     pub fn finished(&self, wall_secs: i64) -> Self {
         let expires = wall_secs.saturating_add(DONE_KEPT_SECS);
         Self {

@@ -35,7 +35,6 @@ impl PartitionKind {
     }
 
     /// As messages have it, before "partition" or "node".
-    #[doc(hidden)]
     pub fn word(self) -> &'static str {
         match self {
             PartitionKind::Data => "data",

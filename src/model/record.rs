@@ -8,7 +8,6 @@
 
 mod extension;
 
-#[doc(hidden)]
 pub use extension::Extension;
 
 use super::key::Key;

@@ -16,10 +16,8 @@
 
 pub(crate) mod client;
 pub(crate) mod exchange;
-#[doc(hidden)]
 pub mod go_master;
 pub mod http;
-#[doc(hidden)]
 pub mod meta_dump;
 pub(crate) mod one_shot;
 pub(crate) mod ping;

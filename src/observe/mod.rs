@@ -10,5 +10,4 @@ pub mod process;
 pub use cfs_master_base::log_targets::{ALWAYS, AUDIT};
 
 /// The release and commit of the program, which sets it at its start.
-#[doc(hidden)]
 pub static BUILD: std::sync::OnceLock<String> = std::sync::OnceLock::new();

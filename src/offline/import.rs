@@ -172,7 +172,6 @@ pub async fn copy(source: &dyn View, target: &dyn Store, from: &str) -> Result<u
 }
 
 /// The same, and writes `done` atomically with the end of the import.
-#[doc(hidden)]
 pub async fn copy_with(
     source: &dyn View,
     target: &dyn Store,
@@ -203,7 +202,6 @@ pub async fn copy_with(
 }
 
 /// Adds the record that keeps the new masters from sending tasks while others may command the nodes.
-#[doc(hidden)]
 pub fn stand_by(
     source: &dyn View,
     go_masters: Vec<String>,

@@ -75,7 +75,6 @@ pub fn stagger_node_ids(pairs: &mut Pairs, now: i64) {
 
 /// The same for meta partitions too. A meta node that restarts does not load those of an unknown volume, so no
 /// report shows their ids. Before v3.5.2 a new partition with such an id would inherit the old raft log.
-#[doc(hidden)]
 pub fn stagger_ids(pairs: &mut Pairs, now: i64) {
     stagger_node_ids(pairs, now);
     let begins = last(pairs, Counter::MetaPartition) + now.unsigned_abs() % META_IDS_STAGGERED;

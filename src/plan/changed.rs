@@ -63,12 +63,10 @@ impl Changed {
         (details.all, details.urgent) = (Some(now), Some(now));
     }
 
-    #[doc(hidden)]
     pub fn note_meta_partition(&mut self, volume: VolumeId, now: Duration) {
         self.volumes.insert(volume, now);
     }
 
-    #[doc(hidden)]
     pub fn note_data_partition(&mut self, state: &State, dp: &DataPartition, now: Duration) {
         self.volumes.insert(dp.vol_id, now);
         let details = self.details.entry(dp.vol_id).or_default();
@@ -81,7 +79,6 @@ impl Changed {
     }
 
     /// The partition needs another check, which a sweep gives it anyway.
-    #[doc(hidden)]
     pub fn recheck(&mut self, state: &State, dp: &DataPartition, now: Duration) {
         if !self.is_sweeping {
             self.note_data_partition(state, dp, now);
@@ -89,7 +86,6 @@ impl Changed {
     }
 
     /// Clients are shown no writable partition of the volume, so it must not wait for a sweep.
-    #[doc(hidden)]
     pub fn note_unwritable(&mut self, volume: VolumeId, now: Duration) {
         if self.is_sweeping {
             self.note(volume, now);
@@ -97,7 +93,6 @@ impl Changed {
     }
 
     /// Until when a new leader of a large cluster may leave the volume's data partitions as it saw them at `seen`.
-    #[doc(hidden)]
     pub fn postponed_until(
         &self,
         state: &State,
@@ -117,20 +112,17 @@ impl Changed {
     }
 
     /// The last change that a client's view must show. A sweep shows the others.
-    #[doc(hidden)]
     pub fn last_for_view(&self, kind: PartitionKind, volume: VolumeId, now: Duration) -> Duration {
         let urgent = self.last_urgent(volume, now).filter(|_| kind == PartitionKind::Data);
         urgent.unwrap_or_else(|| self.last(volume))
     }
 
     /// The volumes with a [`Self::scope`], however late their check comes.
-    #[doc(hidden)]
     pub fn pending(&self) -> impl Iterator<Item = VolumeId> + '_ {
         self.details.keys().copied().filter(|_| !mutant!("what has changed is checked late"))
     }
 
     /// The data partitions of the volume that have changed lately, or since its last check.
-    #[doc(hidden)]
     pub fn scope(&self, volume: VolumeId) -> Scope {
         let details = self.details.get(&volume);
         Scope {
@@ -140,7 +132,6 @@ impl Changed {
     }
 
     /// The same for a check, after which old changes are forgotten.
-    #[doc(hidden)]
     pub fn take_scope(&mut self, volume: VolumeId, now: Duration) -> Scope {
         let scope = self.scope(volume);
         if let Some(mut details) = self.details.remove(&volume) {
@@ -239,7 +230,6 @@ fn sweeps(moment: &Moment, reports: &Reports) -> bool {
 }
 
 /// Which partitions must be noted even when a node's first report has changed them.
-#[doc(hidden)]
 pub fn cannot_wait<'a>(
     moment: &'a Moment,
     reports: &Reports,

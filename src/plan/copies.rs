@@ -119,7 +119,6 @@ pub fn hides_replica(state: &State, dp: &DataPartition) -> bool {
 }
 
 /// Marks a move whose old replica clients may not know. It cannot refuse their appends after the move.
-#[doc(hidden)]
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 pub struct HiddenSource(pub bool);
 

@@ -44,7 +44,6 @@ pub mod kept_findings;
 pub mod leaders;
 pub mod life;
 pub mod liveness;
-#[doc(hidden)]
 pub mod local_clients;
 pub mod maintenance;
 pub mod margin;
@@ -54,9 +53,7 @@ pub mod meta_scrub;
 pub mod moves;
 pub mod names;
 pub mod node_set;
-#[doc(hidden)]
 pub mod origins;
-#[doc(hidden)]
 pub mod overdue;
 pub mod partition;
 pub mod pieces;
@@ -71,7 +68,6 @@ pub mod slow;
 #[cfg(test)]
 mod small_worlds;
 pub mod statistics;
-#[doc(hidden)]
 pub mod steering;
 pub mod storage_class;
 pub mod strays;
@@ -79,12 +75,9 @@ pub mod unrecorded;
 pub mod usable;
 pub mod usage_limits;
 pub mod volume;
-#[doc(hidden)]
 pub mod waits;
 #[cfg(any(test, feature = "testing"))]
-#[doc(hidden)]
 pub mod world;
-#[doc(hidden)]
 pub mod writes;
 pub mod zone_check;
 

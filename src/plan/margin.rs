@@ -36,7 +36,6 @@ impl Default for Margins {
 }
 
 impl Margin {
-    #[doc(hidden)]
     pub fn min(self, other: Self) -> Self {
         Self { working: self.working.min(other.working), whole: self.whole.min(other.whole) }
     }
@@ -49,7 +48,6 @@ impl Margin {
     }
 
     /// This margin of nodes as one of racks or zones. `places` has that of each replica.
-    #[doc(hidden)]
     #[must_use]
     pub fn among<T: PartialEq>(self, places: impl Iterator<Item = T>) -> Self {
         let mut counts: Vec<(T, usize)> = Vec::new();

@@ -235,7 +235,6 @@ pub(crate) fn may_be_loading(cluster: &Cluster<'_>, kind: PartitionKind, addr: &
 }
 
 /// The first host whose replica is not live. A scrub skips its partition.
-#[doc(hidden)]
 pub fn host_down<'a>(cluster: &Cluster<'_>, dp: &'a DataPartition) -> Option<&'a str> {
     lives(cluster, dp).find(|(_, life)| *life != Life::Live).map(|(host, _)| host)
 }

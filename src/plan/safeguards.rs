@@ -30,7 +30,6 @@ pub struct Backups {
 const DISK_FREE_MIN: u64 = 4 * crate::limits::GIB;
 
 /// The disk of a master's `walDir` or `storeDir`. Sizes are bytes.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Disk {

@@ -55,7 +55,6 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
     }
 
     /// While this master leads, a new member gets no vote unless it supports this version of the group.
-    #[doc(hidden)]
     pub fn require_version(&self, version: u32) {
         self.shared.identity.version_needed.store(version, std::sync::atomic::Ordering::Relaxed);
     }

@@ -246,7 +246,6 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
     }
 
     /// A requested change of the members is neither committed nor refused yet.
-    #[doc(hidden)]
     pub fn is_changing(&self) -> bool {
         self.shared.permits.changes.available_permits() < limits::MEMBERSHIP_CHANGES_PENDING_MAX
     }
@@ -293,14 +292,12 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
     }
 
     /// The other masters have a group, and this one has received nothing from it yet.
-    #[doc(hidden)]
     pub fn is_outside(&self) -> bool {
         self.shared.identity.is_outside.load(Ordering::Relaxed)
             && self.shared.applied.load(Ordering::Relaxed) == 0
     }
 
     /// The HTTP addresses of such masters that have lately asked this one.
-    #[doc(hidden)]
     pub fn outsiders(&self) -> Vec<String> {
         self.shared.identity.outsiders.all(self.shared.env.now())
     }

@@ -93,7 +93,6 @@ impl State {
 
 impl Fleet {
     /// The backups that their nodes would keep without further orders: node and partition.
-    #[doc(hidden)]
     pub fn held_backups(&self) -> Vec<(String, u64)> {
         let (state, mut all) = (self.lock(), Vec::new());
         for node in state.nodes.iter().filter(|it| !it.are_backups_expired(state.now)) {

@@ -99,13 +99,11 @@ impl State {
 
 impl Fleet {
     /// Each piece of a copy that the node is ordered to make takes this long.
-    #[doc(hidden)]
     pub fn copy_slowly(&self, addr: &str, page_takes: Option<Duration>) {
         self.lock().node(addr).into_iter().for_each(|node| node.page_takes = page_takes);
     }
 
     /// The bytes that a replica has fetched on a master's order, repeated ones too.
-    #[doc(hidden)]
     pub fn bytes_copied(&self, addr: &str, pid: u64) -> u64 {
         self.lock().replica(addr, pid).map_or(0, |(replica, _)| replica.copied)
     }

@@ -540,7 +540,6 @@ impl Fleet {
     }
 
     /// A meta node cannot store the snapshots of new replicas, as with a full disk.
-    #[doc(hidden)]
     pub fn fail_to_store(&self, addr: &str, fails: bool) {
         self.lock().node(addr).into_iter().for_each(|node| node.cannot_store = fails);
     }
@@ -642,7 +641,6 @@ impl Fleet {
     }
 
     /// The file system under a data replica shuts down. The node reports nothing by itself.
-    #[doc(hidden)]
     pub fn fail_io(&self, addr: &str, pid: u64) {
         let mut state = self.lock();
         let now = state.now;
@@ -659,7 +657,6 @@ impl Fleet {
 
     /// The disk is unmounted until [`Fleet::truth`]. Since v3.5.2 a node then stops its replicas there,
     /// and reports only the disk.
-    #[doc(hidden)]
     pub fn lose_disk(&self, addr: &str, disk: &str) {
         self.report(addr, Map::from_iter([("LostDisks".into(), json!([disk]))]), Map::new(), 0);
         if let Some(node) = self.lock().node(addr) {
@@ -706,7 +703,6 @@ impl Fleet {
     }
 
     /// Like [`Self::down`], but returns only when the node can start again.
-    #[doc(hidden)]
     pub async fn shut_down(&self, addr: &str) {
         if let Some(server) = self.stop_server(addr) {
             server.join().await;

@@ -42,7 +42,6 @@ pub enum Cause {
 
 impl Fleet {
     /// `draw` chooses the place. Nothing happens if the node has no such page.
-    #[doc(hidden)]
     pub fn harm(&self, addr: &str, pid: u64, harm: Harm, draw: u64) {
         let mut state = self.lock();
         let Some((replica, _)) = state.replica(addr, pid) else { return };
@@ -63,7 +62,6 @@ impl Fleet {
     }
 
     /// From now on every third copy goes wrong, so that verification has something to find.
-    #[doc(hidden)]
     pub fn spoil_copies(&self, spoils: bool) {
         self.lock().spoils_copies = spoils;
     }

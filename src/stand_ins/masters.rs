@@ -40,7 +40,6 @@ impl Failure {
 
 impl Fleet {
     /// Changes the masters' addresses in the configuration of all nodes.
-    #[doc(hidden)]
     pub fn set_masters(&self, masters: Vec<String>) {
         self.lock().masters = masters.into();
     }

@@ -44,7 +44,6 @@ pub use handle::response_path;
 pub use helpers::Helper;
 pub use life::registration;
 pub use writes::{Damage, Write};
-#[doc(hidden)]
 pub use {
     harm::{Cause, Harm},
     power::Lost,

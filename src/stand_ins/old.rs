@@ -20,7 +20,6 @@ impl State {
 
 impl Fleet {
     /// Changes a node's release without a restart.
-    #[doc(hidden)]
     pub fn set_release(&self, addr: &str, release: Release) {
         if let Some(node) = self.lock().node(addr) {
             node.release = release;
@@ -30,13 +29,11 @@ impl Fleet {
         }
     }
 
-    #[doc(hidden)]
     pub fn release(&self, addr: &str) -> Release {
         self.lock().node(addr).map(|it| it.release).unwrap_or_default()
     }
 
     /// It is older than v3.5.2.
-    #[doc(hidden)]
     pub fn is_old(&self, addr: &str) -> bool {
         self.lock().is_old(addr)
     }

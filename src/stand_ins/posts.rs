@@ -20,12 +20,10 @@ impl Posts {
 
 impl Fleet {
     /// What the node posts from now on arrives so much later.
-    #[doc(hidden)]
     pub fn delay_posts(&self, addr: &str, delay: Duration) {
         self.lock().node(addr).into_iter().for_each(|it| it.posts.delay = delay);
     }
 
-    #[doc(hidden)]
     pub fn posts_in_flight(&self, addr: &str) -> usize {
         self.lock().node(addr).map_or(0, |it| Arc::strong_count(&it.posts.in_flight) - 1)
     }

@@ -74,7 +74,6 @@ impl Replica {
 
 impl Fleet {
     /// The machine of a data node loses its page cache. Files keep their lengths.
-    #[doc(hidden)]
     pub fn lose_power(&self, addr: &str, lost: Lost) {
         let mut state = self.lock();
         let now = state.now;

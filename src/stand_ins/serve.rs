@@ -133,7 +133,6 @@ impl Fleet {
     }
 
     /// Nodes pass their responses to `take` instead of posting them. It can be set once.
-    #[doc(hidden)]
     pub fn report_to(&self, take: impl Fn(Bytes) + Send + Sync + 'static) {
         assert!(self.reports_to.set(Box::new(take)).is_ok(), "another callback is set already");
     }

@@ -6,7 +6,6 @@ use crate::wire::report::DiskStat;
 
 type Epoch = (i64, u64, Option<u64>, [u64; 2]);
 
-#[doc(hidden)]
 impl Fleet {
     /// Gives a node that has not started yet another address.
     pub fn relocate(&self, addr: &str, to: &str) {
@@ -44,7 +43,6 @@ impl Fleet {
     }
 
     /// When the node's process last started, unix seconds.
-    #[doc(hidden)]
     pub fn started(&self, addr: &str) -> Option<i64> {
         self.lock().node(addr).map(|it| it.started)
     }

@@ -85,7 +85,6 @@ fn holding(node: &Node, pid: u64, group: &Group, now: i64) -> Option<Holding> {
 }
 
 impl Fleet {
-    #[doc(hidden)]
     pub fn holdings(&self, pid: u64) -> Holdings {
         let state = self.lock();
         let of = |node: &Node| {
@@ -96,13 +95,11 @@ impl Fleet {
     }
 
     /// A deleted replica of the partition had contradicted its CRC at some time.
-    #[doc(hidden)]
     pub fn had_wrong_crc(&self, pid: u64) -> bool {
         self.lock().groups.get(&pid).is_some_and(|it| it.had_wrong_crc)
     }
 
     /// The node has a replica of the partition, or its backup.
-    #[doc(hidden)]
     pub fn keeps(&self, addr: &str, pid: u64) -> bool {
         self.lock().node(addr).is_some_and(|node| {
             node.replicas.contains_key(&pid)

@@ -67,13 +67,11 @@ impl State {
 
 impl Fleet {
     /// Whether a client that knows these hosts can create an extent.
-    #[doc(hidden)]
     pub fn takes_extent(&self, pid: u64, hosts: &[String]) -> bool {
         self.lock().takes_appends(hosts, pid, false).is_ok()
     }
 
     /// Both that and appends need free space on the disk of each replica.
-    #[doc(hidden)]
     pub fn has_free_space(&self, pid: u64, hosts: &[String]) -> bool {
         let state = self.lock();
         let mut nodes =
@@ -88,7 +86,6 @@ impl Fleet {
     }
 
     /// Whether it can append to one.
-    #[doc(hidden)]
     pub fn takes_append(&self, pid: u64, hosts: &[String]) -> bool {
         self.lock().takes_appends(hosts, pid, true).is_ok()
     }
@@ -139,7 +136,6 @@ impl Fleet {
 
     /// A client appends a page to a file that it has kept open since these were the hosts. The file was idle
     /// when a newer host was added, so no check blames a master if that one lacks the page.
-    #[doc(hidden)]
     pub fn append_to_open_file(&self, pid: u64, hosts: &[String]) -> bool {
         let mut state = self.lock();
         let (page, now) = (state.append_page(pid, hosts), state.now);
@@ -147,13 +143,11 @@ impl Fleet {
     }
 
     /// The same for a file that is never idle.
-    #[doc(hidden)]
     pub fn append_to_log(&self, pid: u64, hosts: &[String]) -> bool {
         self.lock().append_page(pid, hosts).is_some()
     }
 
     /// The node has a replica of the data partition, and has yet to copy some of it.
-    #[doc(hidden)]
     pub fn lacks_extents(&self, addr: &str, pid: u64) -> bool {
         self.lock().has_all_extents(addr, pid) == Some(false)
     }
@@ -207,7 +201,6 @@ impl Fleet {
     }
 
     /// Nothing has damaged the data replica, and it lacks no acknowledged write.
-    #[doc(hidden)]
     pub fn is_intact(&self, addr: &str, pid: u64) -> bool {
         let is_untouched = self.lock().replica(addr, pid).is_some_and(|(it, _)| !it.was_damaged);
         is_untouched && self.lost_write(Kind::Data, addr, pid).is_none()
@@ -215,7 +208,6 @@ impl Fleet {
 
     /// Whether a follower read from this replica can return other bytes than were last acknowledged. A read
     /// of what it lacks fails, and the client tries another host.
-    #[doc(hidden)]
     pub fn serves_wrong_bytes(&self, addr: &str, pid: u64) -> bool {
         let mut state = self.lock();
         state.advance(pid);
@@ -238,7 +230,6 @@ impl Fleet {
     }
 
     /// The same, but for the pages that a fault has destroyed.
-    #[doc(hidden)]
     pub fn lost_without_fault(&self, kind: Kind, addr: &str, pid: u64) -> Option<String> {
         self.lacks(kind, addr, pid, true)
     }

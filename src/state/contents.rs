@@ -135,13 +135,11 @@ impl Contents {
     }
 
     /// An adoption after a restore has left something out, and not all nodes have been surveyed since.
-    #[doc(hidden)]
     pub fn has_gaps(&self) -> bool {
         self.survey.as_ref().is_some_and(|it| it.has_gaps)
     }
 
     /// Nodes may hold replicas that the records lack since a restore.
-    #[doc(hidden)]
     pub fn may_lack_replicas(&self) -> bool {
         self.restored.is_some() || self.has_gaps()
     }

@@ -231,12 +231,10 @@ const LAST: u64 = u64::MAX;
 
 /// Look-ups by index. Records come in the order of their ids where nothing else is said.
 impl State {
-    #[doc(hidden)]
     pub fn recovering_meta_partitions(&self) -> impl Iterator<Item = &Arc<MetaPartition>> {
         self.indexes.recovering_meta_partitions.iter().filter_map(|id| self.meta_partitions.get(id))
     }
 
-    #[doc(hidden)]
     pub fn nodes_with_leftovers(&self) -> impl Iterator<Item = &(PartitionKind, String)> {
         self.indexes.leftovers_by_node.keys()
     }
@@ -263,7 +261,6 @@ impl State {
     }
 
     /// A data node has this IP address or host name.
-    #[doc(hidden)]
     pub fn has_data_node_on(&self, machine: &str) -> bool {
         self.indexes.data_nodes_by_machine.contains_key(machine)
     }
@@ -300,13 +297,11 @@ impl State {
     }
 
     /// The first of them whose ID is not below `from`.
-    #[doc(hidden)]
     pub fn data_partition_from(&self, volume: VolumeId, from: PartitionId) -> Option<PartitionId> {
         self.data_partitions_from(volume, from).next().map(|it| it.partition_id)
     }
 
     /// All of them whose ID is not below `from`.
-    #[doc(hidden)]
     pub fn data_partitions_from(
         &self,
         volume: VolumeId,

@@ -6,7 +6,6 @@
 
 pub mod adoption;
 pub mod autopilot;
-#[doc(hidden)]
 pub mod capacity;
 pub mod client;
 pub mod cluster;
@@ -16,7 +15,6 @@ pub mod deletion;
 pub mod disk;
 pub mod domain;
 pub mod held;
-#[doc(hidden)]
 pub mod incident;
 pub mod inherited;
 pub(crate) mod large_volume;
@@ -29,7 +27,6 @@ pub mod op_log;
 pub mod pools;
 pub mod protection;
 pub mod replica_report;
-#[doc(hidden)]
 pub mod restart;
 pub mod settings;
 #[cfg(test)]

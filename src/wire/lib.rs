@@ -3,7 +3,6 @@
 //!
 //! Invariant: no I/O, no clock, no state; wrong bytes are values, never panics.
 
-pub mod gojson;
 pub mod gzip;
 pub mod opcode;
 pub mod packet;
@@ -17,7 +16,6 @@ pub mod request;
 pub mod result_code;
 pub mod spliced;
 pub mod task;
-#[doc(hidden)]
 pub mod verdict;
 
 // The lower layers, under the names that they have in every crate.

@@ -230,7 +230,6 @@ impl Opcode {
     }
 
     /// A heartbeat to a data node or a meta node.
-    #[doc(hidden)]
     pub const fn is_storage_heartbeat(self) -> bool {
         matches!(self, Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT)
     }

@@ -20,7 +20,6 @@ pub struct ApiError {
 }
 
 /// What a move lacks, where the master acts on that. It is not sent.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Lack {
@@ -77,12 +76,10 @@ impl ApiError {
         Self { code, msg: Cow::Borrowed(msg), more: Cow::Borrowed(""), lack: None }
     }
 
-    #[doc(hidden)]
     pub fn for_lack_of(self, lack: Lack) -> Self {
         Self { lack: Some(lack), ..self }
     }
 
-    #[doc(hidden)]
     pub fn lacks(&self, lack: Lack) -> bool {
         self.lack == Some(lack)
     }

@@ -3,9 +3,9 @@
 use crate::vectors::{Vector, load};
 use bytes::Bytes;
 use cfs_master::ids::PartitionId;
-use cfs_master::limits;
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::packet::*;
+use cfs_master::wire::packet::{PACKET_ARG_BYTES_MAX, PACKET_BODY_BYTES_MAX};
 use cfs_master::wire::result_code::ResultCode;
 use sha2::{Digest, Sha256};
 
@@ -182,7 +182,7 @@ fn lengths_over_the_limits_are_refused_before_anything_is_read() {
         .encode()
     };
     let decode = |bytes: &[u8]| Packet::decode(&Bytes::copy_from_slice(bytes)).unwrap_err();
-    let (arg, data) = (limits::PACKET_ARG_BYTES_MAX, limits::PACKET_BODY_BYTES_MAX);
+    let (arg, data) = (PACKET_ARG_BYTES_MAX, PACKET_BODY_BYTES_MAX);
     assert_eq!(
         decode(&header(0, arg + 1, 0)),
         PacketError::ArgTooLong { got: arg + 1, limit: arg }

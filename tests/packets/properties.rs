@@ -3,8 +3,8 @@
 
 use crate::codec::decode_in_stages;
 use bytes::Bytes;
+use cfs_master::go::{self, GoTime, List, duration};
 use cfs_master::ids::{NodeId, PartitionId};
-use cfs_master::wire::gojson::{self, GoTime, List, duration};
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::packet::{Header, PROTO_VERSION, Packet, Version};
 use cfs_master::wire::peer::Peer;
@@ -106,7 +106,7 @@ fn posted(response: DataNodeHeartbeatResponse) -> Vec<u8> {
         response,
         ..AdminTask::default()
     };
-    gojson::to_vec(&task).unwrap()
+    go::json::to_vec(&task).unwrap()
 }
 
 proptest! {
@@ -141,17 +141,17 @@ proptest! {
 
     #[test]
     fn text_reads_back_with_any_reader(text in text()) {
-        let json = gojson::to_string(&text).unwrap();
+        let json = go::json::to_string(&text).unwrap();
         let escaped = ['<', '>', '&', '\u{2028}', '\u{2029}'];
         prop_assert!(!json.contains(escaped));
-        prop_assert_eq!(&gojson::from_str::<String>(&json).unwrap(), &text);
+        prop_assert_eq!(&go::json::from_str::<String>(&json).unwrap(), &text);
         prop_assert_eq!(&serde_json::from_str::<String>(&json).unwrap(), &text);
     }
 
     #[test]
     fn floats_read_back_exactly(value in finite(), small in any::<f32>().prop_filter("finite", |value| value.is_finite())) {
-        prop_assert_eq!(gojson::from_str::<f64>(&gojson::to_string(&value).unwrap()).unwrap().to_bits(), value.to_bits());
-        prop_assert_eq!(gojson::to_string(&small).unwrap().parse::<f32>().unwrap().to_bits(), small.to_bits());
+        prop_assert_eq!(go::json::from_str::<f64>(&go::json::to_string(&value).unwrap()).unwrap().to_bits(), value.to_bits());
+        prop_assert_eq!(go::json::to_string(&small).unwrap().parse::<f32>().unwrap().to_bits(), small.to_bits());
     }
 
     #[test]
@@ -195,8 +195,8 @@ proptest! {
         let create = CreateDataPartitionRequest { members, hosts: hosts.clone(), decommissioned_disks, ver_seq, ..Default::default() };
         let task = AdminTask::new(Opcode::CREATE_DATA_PARTITION, "a:1", Subject::DataPartition(PartitionId(1)), create, 5, "r".to_owned());
         let packet = task.to_packet(9).unwrap();
-        prop_assert_eq!(gojson::from_slice::<AdminTask<CreateDataPartitionRequest>>(&packet.data).unwrap(), task);
+        prop_assert_eq!(go::json::from_slice::<AdminTask<CreateDataPartitionRequest>>(&packet.data).unwrap(), task);
         let beat = HeartBeatRequest { forbidden_vols: hosts, vol_dp_repair_block_size: sizes, ..Default::default() };
-        prop_assert_eq!(gojson::from_slice::<HeartBeatRequest>(&gojson::to_vec(&beat).unwrap()).unwrap(), beat);
+        prop_assert_eq!(go::json::from_slice::<HeartBeatRequest>(&go::json::to_vec(&beat).unwrap()).unwrap(), beat);
     }
 }

@@ -2,7 +2,7 @@
 //! through our types.
 
 use crate::vectors::{load, member};
-use cfs_master::wire::gojson;
+use cfs_master::go;
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::report::*;
 use cfs_master::wire::request::*;
@@ -14,7 +14,7 @@ fn rewritten<Q>(task: &str) -> String
 where
     Q: Serialize + DeserializeOwned + Default,
 {
-    gojson::to_string(&gojson::from_str::<AdminTask<Q>>(task).unwrap()).unwrap()
+    go::json::to_string(&go::json::from_str::<AdminTask<Q>>(task).unwrap()).unwrap()
 }
 
 /// The task read into the request type of its operation and written again.
@@ -98,7 +98,7 @@ fn task_ids_are_those_of_v3_5_3() {
         else {
             continue;
         };
-        let task: AdminTask<serde_json::Value> = gojson::from_str(data).unwrap();
+        let task: AdminTask<serde_json::Value> = go::json::from_str(data).unwrap();
         let job = task.id.split_once("_reqID[").map(|(_, job)| job.trim_end_matches(']'));
         let subject = match (job, task.opcode.0) {
             (Some(job), _) => Subject::Job(job),
@@ -130,7 +130,7 @@ fn task_ids_are_those_of_v3_5_3() {
 }
 
 fn kept<T: Serialize + DeserializeOwned>(json: &str) {
-    assert_eq!(gojson::to_string(&gojson::from_str::<T>(json).unwrap()).unwrap(), json);
+    assert_eq!(go::json::to_string(&go::json::from_str::<T>(json).unwrap()).unwrap(), json);
 }
 
 #[test]
@@ -143,16 +143,16 @@ fn every_posted_response_keeps_its_bytes() {
         assert_eq!(format!("\"{}\"", task.id), member(&post.body_utf8, "ID"));
         let response = task.response.unwrap();
         let json = match &response {
-            Response::DataNodeHeartbeat(response) => gojson::to_string(response),
-            Response::LoadDataPartition(response) => gojson::to_string(response),
-            Response::MetaNodeHeartbeat(response) => gojson::to_string(response),
-            Response::UpdateMetaPartition(response) => gojson::to_string(response),
-            Response::VersionOperation(response) => gojson::to_string(response),
-            Response::LcNodeHeartbeat(response) => gojson::to_string(response),
-            Response::LcNodeScan(response) => gojson::to_string(response),
-            Response::SnapshotVerDel(response) => gojson::to_string(response),
-            Response::FlashNodeHeartbeat(response) => gojson::to_string(response),
-            Response::FlashNodeScan(response) => gojson::to_string(response),
+            Response::DataNodeHeartbeat(response) => go::json::to_string(response),
+            Response::LoadDataPartition(response) => go::json::to_string(response),
+            Response::MetaNodeHeartbeat(response) => go::json::to_string(response),
+            Response::UpdateMetaPartition(response) => go::json::to_string(response),
+            Response::VersionOperation(response) => go::json::to_string(response),
+            Response::LcNodeHeartbeat(response) => go::json::to_string(response),
+            Response::LcNodeScan(response) => go::json::to_string(response),
+            Response::SnapshotVerDel(response) => go::json::to_string(response),
+            Response::FlashNodeHeartbeat(response) => go::json::to_string(response),
+            Response::FlashNodeScan(response) => go::json::to_string(response),
             other => panic!("{other:?}"),
         };
         assert_eq!(json.unwrap(), member(&post.body_utf8, "Response"));

@@ -1,10 +1,10 @@
-//! The commands and flags of e13ceffe.
+//! The documented commands and flags.
 
 use std::process::Command;
 
 #[test]
 fn every_command_has_its_flags() {
-    let lines = include_str!("flags-e13ceffe.txt").lines().filter(|it| !it.starts_with('#'));
+    let lines = include_str!("flags.txt").lines().filter(|it| !it.starts_with('#'));
     assert_eq!(lines.clone().count(), 104);
     for line in lines {
         let (flags, command): (Vec<_>, Vec<_>) =

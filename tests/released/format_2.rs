@@ -14,15 +14,9 @@
 //! Audit entries, the mute and the maintenance window expire with the wall clock. So they are
 //! checked to be readable, and not compared.
 
-#[path = "../support/http.rs"]
-mod http;
-#[allow(dead_code, reason = "shared with tests that run several masters")]
-#[path = "../support/masters.rs"]
-mod masters;
-
+use crate::http::{Request, call};
+use crate::masters::Masters;
 use cfs_master::env::tokio::production;
-use http::{Request, call};
-use masters::Masters;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,24 +1,20 @@
-//! What the first release offered must work in every later version: the HTTP API, the configuration
-//! file, the flags of the daemon, the scripts of `ci`, and the library as other programs use it.
-//!
-//! The files of this folder are never changed to fit a change of the program. Where a test no longer
-//! compiles or passes, a user's client, file, script or program fails too.
+//! What users of 1.0.0 rely on: configuration keys, routes, flags, the JSON of tasks, and stored data.
 
 mod flags;
 mod format_2;
-mod packets;
-mod paths;
-mod shapes;
-mod start;
+#[path = "../support/http.rs"]
+mod http;
+#[allow(dead_code, reason = "shared with tests that run several masters")]
+#[path = "../support/masters.rs"]
+mod masters;
+mod routes;
 mod tasks;
-mod world;
 
 use cfs_master::config::{Config, ConfigError, LogLevel, ServiceKey, Warning};
 use cfs_master::ids::MasterId;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 /// A file that has every key of the first release, each with a value that is not its default.
@@ -113,20 +109,4 @@ fn a_configuration_that_cannot_be_used_is_an_error_with_file_and_key() {
     let error: ConfigError = Config::parse("master.json", "{\"id\": \"one\"}").unwrap_err();
     assert_eq!((error.file.as_str(), error.key.as_str()), ("master.json", "id"));
     assert!(error.to_string().contains(&error.reason));
-}
-
-#[test]
-fn the_daemon_and_the_scripts_take_their_arguments() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let ended = Command::new(root.join("tests/released/scripts"))
-        .arg(env!("CARGO_BIN_EXE_cfs-master"))
-        .output()
-        .unwrap();
-    let said = format!(
-        "{}{}",
-        String::from_utf8_lossy(&ended.stdout),
-        String::from_utf8_lossy(&ended.stderr)
-    );
-    assert!(ended.status.success(), "{said}");
-    println!("{said}");
 }

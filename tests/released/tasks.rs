@@ -4,18 +4,17 @@
     reason = "a later version may add fields: a program takes their defaults"
 )]
 
+use cfs_master::go::{self, GoTime};
 use cfs_master::ids::{NodeId, PartitionId};
-use cfs_master::wire::gojson::{self, GoTime, Lenient, List, Time, duration, uint_keys};
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::packet::Packet;
 use cfs_master::wire::peer::Peer;
 use cfs_master::wire::report::*;
 use cfs_master::wire::request::*;
 use cfs_master::wire::task::{AdminTask, EncodedTask, Subject, status, task_id, uuid_text};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use std::collections::BTreeMap;
 
 /// The JSON of a type in `tasks.txt`.
 fn json(name: &str) -> &'static str {
@@ -43,8 +42,8 @@ fn time(secs: i64) -> GoTime {
 fn keeps_its_json<T: Sample + Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(
     name: &str,
 ) {
-    assert_eq!(gojson::to_string(&T::sample()).unwrap(), json(name), "{name}");
-    assert_eq!(gojson::from_str::<T>(json(name)).unwrap(), T::sample(), "{name}");
+    assert_eq!(go::json::to_string(&T::sample()).unwrap(), json(name), "{name}");
+    assert_eq!(go::json::from_str::<T>(json(name)).unwrap(), T::sample(), "{name}");
 }
 
 macro_rules! samples {
@@ -331,9 +330,9 @@ fn a_task_becomes_a_packet() {
         Packet::request(Opcode::LOAD_META_PARTITION, 7, PartitionId(3), wanted.clone().into())
     );
     let encoded: EncodedTask = task.clone().into_encoded().unwrap();
-    assert_eq!(gojson::to_string(&encoded).unwrap(), wanted);
-    assert_eq!(gojson::from_str::<AdminTask<DiskRequest>>(&wanted).unwrap(), task);
-    let raw: AdminTask<Box<RawValue>> = gojson::from_str(&wanted).unwrap();
+    assert_eq!(go::json::to_string(&encoded).unwrap(), wanted);
+    assert_eq!(go::json::from_str::<AdminTask<DiskRequest>>(&wanted).unwrap(), task);
+    let raw: AdminTask<Box<RawValue>> = go::json::from_str(&wanted).unwrap();
     assert_eq!(raw.request.get(), r#"{"DiskPath":"t1"}"#);
 
     let made_by_hand = AdminTask {
@@ -454,49 +453,5 @@ fn extents_and_versions_have_their_constants() {
             version_op::CREATE_COMMIT
         ],
         [1, 2, 3, 4]
-    );
-}
-
-#[derive(Debug, PartialEq, Serialize, Deserialize)]
-struct ByNumber {
-    #[serde(with = "uint_keys")]
-    map: Option<BTreeMap<u64, f64>>,
-    list: List<u8>,
-}
-
-#[test]
-fn json_is_that_of_go() {
-    let value = ByNumber { map: Some([(10, 1e21), (9, 0.5)].into()), list: List::NIL };
-    let text = r#"{"map":{"10":1e+21,"9":0.5},"list":null}"#;
-    assert_eq!(gojson::to_vec(&value).unwrap(), text.as_bytes());
-    let back: Result<ByNumber, gojson::Error> = gojson::from_slice(text.as_bytes());
-    assert_eq!(back.unwrap(), value);
-    assert_eq!(gojson::from_start_of::<u8>("7 and more").unwrap(), 7);
-    assert_eq!(gojson::text_of(b"a\xff"), "a\u{fffd}");
-    let mut odd = serde_json::Deserializer::from_str(r#"{"PARTITIONID":3}"#);
-    assert_eq!(
-        LoadDataPartitionRequest::deserialize(Lenient(&mut odd)).unwrap().partition_id,
-        PartitionId(3)
-    );
-    assert_eq!(
-        (gojson::text_of_f64(1e-7), gojson::text_of_f32(0.1)),
-        ("1e-7".to_owned(), "0.1".to_owned())
-    );
-
-    let mut list: List<u8> = List::EMPTY;
-    assert_eq!((list.is_nil(), List::<u8>::default()), (false, List::NIL));
-    list.push(1);
-    assert_eq!(
-        (&list[..], list.iter().copied().collect::<List<u8>>().into_vec()),
-        (&[1][..], vec![1])
-    );
-
-    let time = Time::parse("2026-11-23T18:09:42.5+02:00").unwrap();
-    assert_eq!((time.unix_secs(), time.unix_nanos()), (1_795_450_182, 1_795_450_182_500_000_000));
-    assert_eq!(time.in_zone(3_600).to_string(), "2026-11-23T17:09:42.5+01:00");
-    assert!(Time::ZERO.is_zero() && Time::ZERO.is_midnight() && !time.is_midnight());
-    assert_eq!(
-        (duration::to_text(90_000_000_000), duration::parse("1m30s")),
-        ("1m30s".to_owned(), Some(90_000_000_000))
     );
 }

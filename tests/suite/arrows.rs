@@ -187,9 +187,7 @@ fn each_layer_names_only_those_below_it() {
     let mut wrong = Vec::new();
     for source in sources() {
         let layer = source.layer();
-        if matches!(layer, "lib" | "main" | "cli" | "features" | "released")
-            || CRATES.contains(&layer)
-        {
+        if matches!(layer, "lib" | "main" | "cli" | "features") || CRATES.contains(&layer) {
             continue;
         }
         let Some(allowed) = arrows.get(layer) else {
@@ -215,8 +213,8 @@ fn each_layer_names_only_those_below_it() {
 fn only_its_own_folder_names_a_feature() {
     let mut wrong = Vec::new();
     for source in sources() {
-        // The list of all routes, and the released paths.
-        if source.path == "api/routing/table.rs" || source.layer() == "released" {
+        // The list of all routes.
+        if source.path == "api/routing/table.rs" {
             continue;
         }
         wrong.extend(source.places(|line| {
@@ -233,21 +231,11 @@ fn only_its_own_folder_names_a_feature() {
 
 #[test]
 fn views_and_limits_name_nothing_above_them() {
-    let released = include_str!("../../src/released/limits.rs");
+    let is_low = |it: &&Source| it.path.starts_with("view/") || it.path == "limits.rs";
     let mut wrong = Vec::new();
-    for source in sources().iter().filter(|it| !it.path.ends_with("tests.rs")) {
-        let is_low = source.path.starts_with("view/") || source.path == "limits.rs";
+    for source in sources().iter().filter(is_low).filter(|it| !it.path.ends_with("tests.rs")) {
         wrong.extend(source.places(|line| {
-            // These constants have a path under `limits` only for the library's users.
-            let mut limits = line
-                .split("limits::")
-                .skip(1)
-                .filter_map(|it| it.split(|c: char| !c.is_ascii_uppercase() && c != '_').next());
-            limits.any(|it| !it.is_empty() && names(released, it))
-                || (is_low
-                    && paths_in(line).iter().any(|it| {
-                        matches!(it[..], ["features" | "master" | "api" | "released", ..])
-                    }))
+            paths_in(line).iter().any(|it| matches!(it[..], ["features" | "master" | "api", ..]))
         }));
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));

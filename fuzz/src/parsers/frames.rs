@@ -1,7 +1,7 @@
 //! Frames between masters.
 
-use cfs_master::internal::raft::frame::{Frame, FrameHeader};
-use cfs_master::internal::raft::message::is_sound;
+use cfs_master::raft::frame::{Frame, FrameHeader};
+use cfs_master::raft::message::is_sound;
 
 fn decode(bytes: &[u8]) -> Option<Frame> {
     let (header, body) = bytes.split_first_chunk()?;

@@ -2,11 +2,11 @@
 
 use super::parts;
 use cfs_master::go::json;
-use cfs_master::internal::wire::report::{
+use cfs_master::wire::opcode::Opcode;
+use cfs_master::wire::report::{
     DataNodeHeartbeatResponse, Incoming, PostedHeartbeat, Response, Unread, UnreadReport,
     heartbeat_sender,
 };
-use cfs_master::wire::opcode::Opcode;
 
 fn decode(body: &[u8]) -> Option<(String, Box<DataNodeHeartbeatResponse>)> {
     let task = Incoming::decode(body).ok()?;

@@ -5,12 +5,12 @@ use super::exemptions::Exemption;
 use super::ground::{Ground, distinct, machine};
 use super::placement::first;
 use super::slots::{has_copied, lacks_quorum};
-use cfs_master::internal::plan::autopilot::{Cause, Kept, record_of};
-use cfs_master::internal::plan::moves::origin::Origin;
-use cfs_master::internal::wire::release::Release;
 use cfs_master::limits::GIB;
 use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
+use cfs_master::plan::autopilot::{Cause, Kept, record_of};
+use cfs_master::plan::moves::origin::Origin;
 use cfs_master::state::State;
+use cfs_master::wire::release::Release;
 
 fn require(holds: bool, invariant: &'static str, mv: &Move, what: &str) -> Result<(), Violation> {
     let text = || {

@@ -2,10 +2,10 @@
 
 use super::Violation;
 use super::ground::{Ground, distinct, machine};
-use cfs_master::internal::plan::moves::origin::Origin;
-use cfs_master::internal::wire::release::Release;
 use cfs_master::model::{Move, PartitionKind};
 use cfs_master::plan::autopilot::{Cause, record_of};
+use cfs_master::plan::moves::origin::Origin;
+use cfs_master::wire::release::Release;
 
 /// `space` relieves a disk down to 85 %. A report may still count replicas that have left.
 const NEARLY_FULL_PERCENT: u64 = 78;

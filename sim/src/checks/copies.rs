@@ -3,8 +3,8 @@
 
 use super::Violation;
 use crate::nodes::Kind;
-use cfs_master::internal::plan::moves::settling::Settling;
 use cfs_master::model::{Move, PartitionKey, PartitionKind, Phase};
+use cfs_master::plan::moves::settling::Settling;
 use cfs_master::state::State;
 
 /// The hosts of a partition, without the one whose replica a move has not verified yet.

@@ -4,9 +4,9 @@
 use super::Violation;
 use cfs_master::env::{Batch, Op};
 use cfs_master::ids::PartitionId;
-use cfs_master::internal::plan::fence;
 use cfs_master::model::Damage;
 use cfs_master::model::{Key, Move, PartitionKind, Phase, key};
+use cfs_master::plan::fence;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -4,8 +4,8 @@
 use super::copies::is_declared_verified;
 use super::ground::Ground;
 use crate::nodes::Fleet;
-use cfs_master::internal::plan::moves::attempts::Paused;
 use cfs_master::model::{Move, PartitionKind, Phase};
+use cfs_master::plan::moves::attempts::Paused;
 
 /// The record says that the copy is over.
 pub fn is_past_copy(mv: &Move) -> bool {

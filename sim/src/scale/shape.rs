@@ -3,13 +3,13 @@
 use super::model::Model;
 use crate::world::entropy::Stream;
 use cfs_master::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
-use cfs_master::internal::plan::placement::{self, Fit, NodeMemory, NodeSelector};
 use cfs_master::limits::{GIB, GROUP_VERSION};
 use cfs_master::master::rehearsal::{Disk, Engine, Link, Node, Partition, Snapshot, Speeds, World};
 use cfs_master::model::{
     Autopilot, Counter, DataNode, DataPartition, Duty, DutyMode, GroupVersion, MediaType, NodeSet,
     Record, ReplicaDisk, StorageClass, Volume,
 };
+use cfs_master::plan::placement::{self, Fit, NodeMemory, NodeSelector};
 use cfs_master::plan::rules::Rules;
 use cfs_master::state::State;
 use std::collections::BTreeMap;

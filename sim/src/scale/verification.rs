@@ -5,10 +5,10 @@ use super::{DAY, Figure, HOUR, MINUTE, Model, NODES, highest};
 use cfs_master::features::scrub::rules::window::{
     BY_MASTERS_MAX, OWED_STEP_BYTES, OWED_WIDTH, STEP_BYTES, WIDTH, Window, lanes, sort_by_backlog,
 };
-use cfs_master::internal::plan::overdue::at_risk;
-use cfs_master::internal::plan::reading::{Reading, time_for};
 use cfs_master::master::rehearsal::{Event, Link};
 use cfs_master::model::{ScrubRun, ScrubSettings};
+use cfs_master::plan::overdue::at_risk;
+use cfs_master::plan::reading::{Reading, time_for};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -4,8 +4,8 @@
 use crate::scrub::{found, scrub};
 use crate::support::partition::{AGED, OnPartition, on_partition, on_single_master};
 use crate::support::{led, reply};
-use cfs_master::internal::wire::release::Release::{self, *};
 use cfs_master::model::{Ending, Evidence, Move, PastMove, Phase, Task};
+use cfs_master::wire::release::Release::{self, *};
 use cfs_sim::nodes::{Damage, Kind, Write};
 use serde_json::json;
 

@@ -4,9 +4,9 @@
 use crate::support::{done, led, visitor};
 use ::http::Method;
 use bytes::Bytes;
+use cfs_master::go::Time;
 use cfs_master::master::marking::delete_volume_later;
 use cfs_master::model::{Phase, Volume};
-use cfs_master::wire::gojson::Time;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::http;
 use cfs_sim::nodes::Mishap;

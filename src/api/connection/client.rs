@@ -105,7 +105,6 @@ impl Client {
     }
 
     /// The same with the headers.
-    #[doc(hidden)]
     pub async fn fetch(
         &self,
         addr: &str,

@@ -48,13 +48,11 @@ pub async fn page(ctx: Ctx) -> Result<Reply, ApiError> {
         Leadership::Leader { .. } => {
             let (silent, moment) = (master.silent_masters(), master.moment());
             let live = master.live();
-            let known = metrics::Known {
-                cluster: moment.view(&live.reports),
-                statistics: live.checks.statistics(),
-                features: &live.features,
-                unlike: live.loads.differences(),
-            };
-            metrics::leader(&mut page, &known, &silent);
+            let cluster = moment.view(&live.reports);
+            let statistics = live.checks.statistics();
+            metrics::of_cluster(&mut page, &cluster, statistics, live.loads.differences());
+            live.features.gauges(&mut page, &cluster);
+            metrics::of_leader(&mut page, &cluster, &silent);
             drop(live);
             hooks::problems(&mut page, master);
         }

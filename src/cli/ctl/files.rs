@@ -9,7 +9,7 @@ use super::output::{note, word};
 use super::request::to;
 use super::{Ctl, Outcome, node};
 use cfs_master::features::status::views::{PartitionList, PartitionRow, VolumeRow};
-use cfs_master::internal::Quorum;
+use cfs_master::quorum::Quorum;
 use cfs_master::view::units::count;
 use cfs_master::wire::reply::{inert, printable};
 use clap::{ArgGroup, Args};

@@ -9,7 +9,7 @@ use super::{Ctl, Outcome};
 use crate::cli::arguments;
 use cfs_master::api::typed;
 use cfs_master::features::status::views::{GroupStatus, Summary};
-use cfs_master::internal::Quorum;
+use cfs_master::quorum::Quorum;
 use cfs_master::view::masters::MasterView;
 use cfs_master::view::units::count;
 use cfs_master::wire::report::RaftStatus;

@@ -9,7 +9,7 @@ use super::{Ctl, Outcome, disk, drain};
 use crate::cli::arguments;
 use cfs_master::api::typed::{self, Selector};
 use cfs_master::features::status::views::{NodeDetails, NodeRow};
-use cfs_master::internal::plan::{names::compare, placement::machine};
+use cfs_master::plan::{names::compare, placement::machine};
 use cfs_master::view::units::age;
 use clap::Subcommand;
 use comfy_table::Cell;

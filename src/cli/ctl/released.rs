@@ -1,6 +1,6 @@
 //! Masters up to 857264c send no verdict, so it is read from the words of those releases.
 
-use cfs_master::internal::wire::verdict::Verdict;
+use cfs_master::wire::verdict::Verdict;
 
 pub fn verdict_in(text: &str) -> Verdict {
     match text.starts_with("yes") || text.starts_with("OK") {

@@ -5,11 +5,9 @@ use cfs_master::api::typed;
 use cfs_master::features::autopilot::routes::{
     ADDED_NODES, BALANCE_GIB, COPIES, WAIT_SECS, mode, window,
 };
-use cfs_master::internal::plan::{
-    autopilot::Kept, names::compare, placement::machine, racks::Rack,
-};
 use cfs_master::master::rehearsal::{Engine, Event, Link, Scheduled, Snapshot};
 use cfs_master::model::{Autopilot, Duty};
+use cfs_master::plan::{autopilot::Kept, names::compare, placement::machine, racks::Rack};
 use std::net::ToSocketAddrs;
 use std::ops::RangeInclusive;
 use std::time::Duration;

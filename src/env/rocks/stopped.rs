@@ -38,7 +38,6 @@ impl StoppedStore {
 
     /// Takes a shared lock on the file that RocksDB locks exclusively. Locks are per process: a store
     /// that this process itself has open is not noticed.
-    #[doc(hidden)]
     pub fn open_unless_in_use(dir: &Path) -> Result<Option<Self>, StoreError> {
         if let Err(why) = std::fs::metadata(dir.join(CURRENT)) {
             return Err(failed(dir, format!("is not a master's store: {CURRENT}: {why}")));
@@ -55,7 +54,6 @@ impl StoppedStore {
     }
 
     /// Reads a store as it is now, although its master may be running. Only a rehearsal can rely on that.
-    #[doc(hidden)]
     pub fn open_unlocked(dir: &Path) -> Result<Self, StoreError> {
         let path = dir.display().to_string().into();
         let mut options = Options::default();

@@ -109,15 +109,11 @@ pub const ROUTES: &[Route] = &[
     .to(&approve),
 ];
 
-#[doc(hidden)]
 pub const WAIT_SECS: RangeInclusive<u64> = 60..=7 * 86_400;
 const HOLD_SECS: RangeInclusive<u64> = 1..=30 * 86_400;
 const HOLD_SECS_DEFAULT: u64 = 3_600;
-#[doc(hidden)]
 pub const COPIES: RangeInclusive<u64> = 1..=64;
-#[doc(hidden)]
 pub const BALANCE_GIB: RangeInclusive<u64> = 0..=1 << 30;
-#[doc(hidden)]
 pub const ADDED_NODES: RangeInclusive<u64> = 0..=1_000;
 const REASON_BYTES_MAX: usize = 256;
 
@@ -318,7 +314,6 @@ fn duties(text: &str) -> Result<Vec<Duty>, ApiError> {
     })
 }
 
-#[doc(hidden)]
 pub fn mode(text: &str) -> Result<DutyMode, ApiError> {
     DutyMode::ALL
         .into_iter()
@@ -347,7 +342,6 @@ fn secs(p: &Params, key: &str, range: RangeInclusive<u64>) -> Result<Option<u64>
 }
 
 /// Parses `22:00-06:00` to minutes after midnight, and `always` to `None`.
-#[doc(hidden)]
 pub fn window(text: &str) -> Result<Option<(u32, u32)>, ApiError> {
     const DAY: u32 = 24 * 60;
     let minute = |time: &str| {

@@ -27,7 +27,7 @@ use crate::wire::reply::ApiError;
 use room::{Need, Reach, Room};
 use std::cmp::Reverse;
 
-pub use crate::internal::model::balance::{kind, status};
+pub use crate::model::balance::{kind, status};
 pub use released::{emptied, empty};
 
 /// A new plan, or the part of it that was made before it was refused.

@@ -4,7 +4,6 @@ pub(crate) mod blame;
 pub mod lists;
 pub(crate) mod restarts;
 pub(crate) mod unlisted;
-#[doc(hidden)]
 pub mod window;
 
 use crate::ids::{PartitionId, VolumeId};

@@ -141,7 +141,6 @@ fn corruptions(state: &State, only: Option<&ScrubRun>) -> Vec<FindingView> {
 }
 
 /// The verifier of a data node, as the leader knows it.
-#[doc(hidden)]
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct VerifierRow {

@@ -7,5 +7,4 @@ pub(crate) mod run;
 pub mod views;
 
 pub(crate) use run::journal::Shared;
-#[doc(hidden)]
 pub use run::journal::{export as export_events, import as import_events};

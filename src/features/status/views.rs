@@ -19,7 +19,6 @@ pub use volumes::VolumeRow;
 pub(crate) use work::bytes_moved;
 pub use work::{Work, WorkState};
 
-#[doc(hidden)]
 pub use {
     events::Event,
     group::{GroupStatus, LastKnown, MasterRow},

@@ -57,7 +57,6 @@ impl Master {
     }
 
     /// Notes the one of its disks that is closest to full.
-    #[doc(hidden)]
     pub fn note_disk(&self, disk: Option<Disk>) {
         *self.own.disk.lock() = disk;
     }

@@ -106,13 +106,11 @@ impl Attempt {
 
 impl Live {
     /// What the move waits for, as far as this leader knows.
-    #[doc(hidden)]
     pub fn reason_of(&self, mv: &Move) -> Option<&Reason> {
         self.moves.wait(mv).map(|(reason, _)| reason)
     }
 
     /// The same for a leftover. It stays while a request is in flight.
-    #[doc(hidden)]
     pub fn reason_of_leftover(&self, key: &LeftoverKey) -> Option<&Reason> {
         self.moves.leftover_waits.get(key)
     }

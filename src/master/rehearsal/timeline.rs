@@ -63,7 +63,6 @@ pub fn rehearse(engine: &mut Engine, events: &[Scheduled]) -> Timeline {
 }
 
 /// Calls `progress` after each step.
-#[doc(hidden)]
 pub fn rehearse_with_progress(
     engine: &mut Engine,
     events: &[Scheduled],

@@ -15,7 +15,6 @@ pub trait Extension: Serialize + DeserializeOwned + Default + PartialEq {
     const ITEM_KEYS: &'static [&'static str] = &[];
 }
 
-#[doc(hidden)]
 impl Extra {
     /// The default if it is absent.
     pub fn try_part<T: Extension>(&self) -> Result<T, Unreadable> {

@@ -41,7 +41,6 @@ impl Census {
     }
 
     /// The nodes that have replicas, and name the raft members of none. Old releases do not.
-    #[doc(hidden)]
     pub fn without_members(&self) -> Vec<&str> {
         fn lack(replicas: &[impl ReplicaReport]) -> bool {
             !replicas.is_empty() && replicas.iter().all(|it| it.members().is_empty())

@@ -7,7 +7,6 @@ use crate::unrecorded::was_restored;
 use serde::{Deserialize, Serialize};
 
 /// Part of a node's record: what its last registration returned. Stored only in a cluster that was restored.
-#[doc(hidden)]
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 pub struct RunningId(pub Option<NodeId>);
 

@@ -34,15 +34,10 @@ mod tests;
 mod what_if_lost;
 
 pub use brakes::explain;
-#[doc(hidden)]
 pub use drains::{Drains, Refusal};
-#[doc(hidden)]
 pub use kept::{Kept, Lowered};
-#[doc(hidden)]
 pub use last_sizes::LastSizes;
-#[doc(hidden)]
 pub use outages::meets_fuse;
-#[doc(hidden)]
 pub use planner::repair_room;
 pub use preview::{Preview, Snapshot, WhatIf};
 pub use status::{Cause, Obstacle, Progress, Proposal, Spread, Status};
@@ -117,7 +112,6 @@ pub fn record_of(state: &State) -> Arc<Autopilot> {
 
 impl Pilot {
     /// One that has examined every partition, like that of a leader that is not new.
-    #[doc(hidden)]
     pub fn informed(cluster: &Cluster<'_>) -> Self {
         let (mut it, record) = (Self::default(), Autopilot::clone(&record_of(cluster.state)));
         it.history.follow(cluster, None);
@@ -131,7 +125,6 @@ impl Pilot {
     }
 
     /// The last round has left partitions to examine.
-    #[doc(hidden)]
     pub fn is_behind(&self) -> bool {
         self.backlog.is_behind()
     }

@@ -4,7 +4,6 @@ use super::{Cause, Obstacle, Pilot, Status};
 use crate::model::{Autopilot, Duty, DutyMode, PartitionKey};
 use crate::waits::Reason;
 
-#[doc(hidden)]
 impl Status {
     /// Why a duty starts nothing; `None` if it does.
     pub fn reason_of_duty(&self, record: &Autopilot, duty: Duty) -> Option<Reason> {
@@ -45,7 +44,6 @@ impl Status {
     }
 }
 
-#[doc(hidden)]
 impl Pilot {
     /// Why the partition needs a move, and has none yet.
     pub fn reason_of(&self, record: &Autopilot, key: PartitionKey) -> Option<(Cause, Reason)> {

@@ -46,7 +46,6 @@ pub fn is_healthy(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool
 
 /// The node has stopped this one of two data replicas because its disk is broken. No move can replace it.
 /// Most of its files may be readable, so it counts as lost only beside a healthy replica.
-#[doc(hidden)]
 pub fn stalls_pair(cluster: &Cluster<'_>, (kind, id): PartitionKey, host: &str) -> bool {
     let dp = cluster.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
     dp.is_some_and(|dp| {
@@ -211,7 +210,6 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
 }
 
 /// No move is in the way of removing this raft member, which is no host.
-#[doc(hidden)]
 pub fn may_expel(state: &State, id: PartitionId, addr: &str) -> bool {
     let mv = state.moves.get(&(PartitionKind::Data, id));
     mv.is_none_or(|mv| mv.phase == Phase::Waiting || joins_another(mv, addr))

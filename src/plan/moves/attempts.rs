@@ -28,7 +28,6 @@ impl Paused {
 
 /// If this attempt fails, the move does. That holds only while the old replica is still there: without it, a move
 /// is retried until it succeeds.
-#[doc(hidden)]
 pub fn is_last(mv: &Move) -> bool {
     let is_patient = mv.kind == PartitionKind::Data && mv.task.is_decommission();
     let most = if is_patient { FAILURES_MAX } else { ROLLBACKS_MAX.into() };

@@ -182,7 +182,6 @@ fn has_gaps(state: &State, began: u64) -> bool {
 }
 
 /// The drain is queued or running.
-#[doc(hidden)]
 pub fn is_in_progress(status: DecommissionStatus) -> bool {
     matches!(status, DecommissionStatus::MARKED | DecommissionStatus::RUNNING)
 }

@@ -155,7 +155,6 @@ pub(super) fn was_removed_by_go(cluster: &Cluster<'_>, dp: &DataPartition, mv: &
 }
 
 /// A Go master may have removed the old replica from the raft group. If the move ended now, that would stay a host.
-#[doc(hidden)]
 pub fn may_be_expelled(cluster: &Cluster<'_>, mv: &Move) -> bool {
     let dp = cluster.state.data_partitions.get(&mv.partition);
     dp.filter(|dp| mv.actor == ADOPTED && has_old_replica(&***dp, mv))

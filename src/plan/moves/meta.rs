@@ -9,7 +9,6 @@
 //! * The partition's record shows nothing of the move but that the partition recovers.
 
 pub mod allowed;
-#[doc(hidden)]
 pub mod size;
 pub mod target;
 #[cfg(test)]

@@ -25,17 +25,13 @@ pub mod leftover;
 pub mod mark;
 pub mod meta;
 pub mod movable;
-#[doc(hidden)]
 pub mod origin;
-#[doc(hidden)]
 pub mod precedence;
 pub mod queue;
 mod released;
 pub mod replica_meta;
-#[doc(hidden)]
 pub mod reservations;
 pub mod room;
-#[doc(hidden)]
 pub mod settling;
 #[cfg(test)]
 mod stage;
@@ -56,13 +52,9 @@ use movable::{Movable, MoveOf};
 use std::sync::Arc;
 use std::time::Duration;
 
-#[allow(deprecated)]
-pub use released::{
-    JOINED_AFTER, JOINS_FIRST_BYTES_MAX, Next, SOURCE_BACK_WITHIN, SOURCE_SILENT_MAX, Wait,
-};
+pub use released::{Next, Wait};
 
 /// What a move does next.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     /// With the monotonic time at which to check again, even if nothing happens.
@@ -254,7 +246,6 @@ pub struct Memory {
 
 impl Memory {
     /// How long this leader has seen the move in its phase.
-    #[doc(hidden)]
     pub fn lasted(&self, now: Duration) -> Duration {
         now.saturating_sub(self.since.unwrap_or(now))
     }
@@ -307,7 +298,6 @@ impl<'a> MoveView<'a> {
         self.of(self.cluster.state.meta_partitions.get(&self.mv.partition))
     }
 
-    #[doc(hidden)]
     pub fn action(&self) -> Action {
         match self.mv.kind {
             PartitionKind::Data => self.data().step(Action::Change, data::action),

@@ -347,7 +347,6 @@ fn left_step(mv: &Move) -> String {
 }
 
 /// The old replica has not left. Its node can be the target too, and is then a host again with the new replica.
-#[doc(hidden)]
 pub fn has_old_replica(partition: &impl Partition, mv: &Move) -> bool {
     let is_target = mv.to.addr == mv.from && !matches!(mv.phase, Phase::Waiting | Phase::Leaving);
     partition.has_host(&mv.from) && !is_target

@@ -53,7 +53,6 @@ impl Rank {
     }
 
     /// Draining a dead replica is healing. A queued move of a live one could not begin before it.
-    #[doc(hidden)]
     pub fn of_drain(cluster: &Cluster<'_>, drain: &DecommissionDisk, id: PartitionId) -> Self {
         let (state, from) = (cluster.state, &drain.src_addr);
         let queued =
@@ -155,7 +154,6 @@ impl Displaced {
     }
 
     /// Marks the move with this number as cancelled, and leaves it in the queue behind `first`.
-    #[doc(hidden)]
     pub fn mark_cancelled(first: &mut Move, number: u64) {
         let Some(mut next) = Self::behind(first) else { return };
         if next.mv.number == number {
@@ -167,7 +165,6 @@ impl Displaced {
     }
 
     /// Its old replica has left, or a Go master may have removed it. Only the move itself can make up for that.
-    #[doc(hidden)]
     pub fn outlasts_cancellation(&self, dp: &DataPartition) -> bool {
         self.mv.task.is_decommission() && (!dp.has_host(&self.mv.from) || self.mv.actor == ADOPTED)
     }

@@ -1,7 +1,7 @@
 //! Released items that the product no longer decides with, and their conversions.
 
 use super::queue::{self, Loads};
-use super::{Action, Ask, BACK_WITHIN, MoveChange, MoveView};
+use super::{Action, Ask, MoveChange, MoveView};
 use crate::autopilot::{Cause, Drains};
 use crate::cluster::Cluster;
 use crate::model::{DataPartition, Move};
@@ -30,7 +30,6 @@ pub struct Wait {
 }
 
 impl Wait {
-    #[doc(hidden)]
     pub fn of(reason: &Reason, until: Option<Duration>) -> Self {
         Self { why: reason.to_string(), until }
     }
@@ -87,12 +86,3 @@ pub(super) fn disk_in(mv: &Move) -> Option<&str> {
     let rest = mv.why.strip_prefix("disk(")?.strip_prefix(&mv.from)?.strip_prefix('_')?;
     rest.rsplit_once(")_").map(|(disk, _)| disk)
 }
-
-#[deprecated = "every replica is primed, whatever its size"]
-pub const JOINS_FIRST_BYTES_MAX: u64 = 1 << 30;
-#[deprecated = "the master starts the raft of a new replica itself"]
-pub const JOINED_AFTER: Duration = Duration::from_secs(6);
-#[deprecated = "a copy goes on from another host as soon as its source is down"]
-pub const SOURCE_SILENT_MAX: Duration = Duration::from_secs(600);
-#[deprecated = "use BACK_WITHIN"]
-pub const SOURCE_BACK_WITHIN: Duration = BACK_WITHIN;

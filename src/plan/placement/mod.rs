@@ -24,7 +24,6 @@ pub use census::zone_media;
 pub use migration::{Move, NO_SPARE_NODE, data_target, meta_target};
 pub(crate) use migration::{data_target_for, meta_target_for};
 pub use node_selector::{Fit, NodeSelector, Random};
-#[doc(hidden)]
 pub use node_selector::{Node, NodeMemory, select};
 pub use node_set_selector::NodeSetSelector;
 pub use selectors::Selectors;

@@ -32,7 +32,6 @@ pub struct Rate<'a> {
     pub per_sec: f64,
 }
 
-#[doc(hidden)]
 impl DataNodeReport {
     /// Called before the next report replaces the counters.
     pub(super) fn keep_counters(&mut self) {

@@ -77,9 +77,7 @@ pub struct Reports {
     texts: OrdSet<Arc<str>>,
     pub newcomers: Newcomers,
     pub(crate) arrivals: arrivals::Arrivals,
-    #[doc(hidden)]
     pub withdrawals: withdrawals::Withdrawals,
-    #[doc(hidden)]
     pub lag: lag::Lag,
     silent: Arc<Silent>,
     slow: Arc<Marks>,
@@ -88,7 +86,6 @@ pub struct Reports {
 }
 
 /// What is known of nodes whose reports are late, by address.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Silent {
     /// Until when a master was silent, monotonic; the maximum while one still is.
@@ -128,44 +125,36 @@ impl Reports {
         self.presumes(now) || !self.silent.awaited.is_empty()
     }
 
-    #[doc(hidden)]
     pub fn silent(&self) -> &Silent {
         &self.silent
     }
 
-    #[doc(hidden)]
     pub fn set_silent(&mut self, silent: Silent) {
         self.silent = Arc::new(silent);
     }
 
-    #[doc(hidden)]
     pub fn slow(&self) -> &Marks {
         &self.slow
     }
 
-    #[doc(hidden)]
     pub fn set_slow(&mut self, marks: Marks) {
         self.slow = Arc::new(marks);
     }
 
     /// The nodes that keep going down, each with its outages in the last hour.
-    #[doc(hidden)]
     pub fn flapping(&self) -> &BTreeMap<String, usize> {
         &self.flapping
     }
 
-    #[doc(hidden)]
     pub fn set_flapping(&mut self, nodes: BTreeMap<String, usize>) {
         self.flapping = Arc::new(nodes);
     }
 
     /// The nodes that lack some [capability](crate::capability).
-    #[doc(hidden)]
     pub fn old_nodes(&self) -> &BTreeMap<String, Release> {
         &self.old_nodes
     }
 
-    #[doc(hidden)]
     pub fn set_release(&mut self, addr: &str, release: Release) {
         if self.old_nodes.get(addr).copied().unwrap_or_default() != release {
             let nodes = Arc::make_mut(&mut self.old_nodes);
@@ -297,7 +286,6 @@ impl Reports {
     }
 
     /// The node counts as up only because this leader is late.
-    #[doc(hidden)]
     pub fn is_outdated(&self, kind: PartitionKind, addr: &str, now: Duration) -> bool {
         let (heard, liveness) = self.heard(kind, addr, now);
         let lived = self.data_node(addr).and_then(|it| it.lived_at);

@@ -17,7 +17,6 @@ const JUMP_MIN: u64 = 9 * GIB;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reserved(BTreeMap<String, u64>);
 
-#[doc(hidden)]
 impl DataNodeReport {
     /// Called before `next` replaces this report.
     pub(super) fn follow_reservations(

@@ -92,7 +92,6 @@ impl Reports {
     }
 
     /// Returns the volumes whose views change.
-    #[doc(hidden)]
     pub fn expire_withdrawals(&mut self, state: &State, now: Duration) -> BTreeSet<VolumeId> {
         let Withdrawals { nodes, partitions, .. } = self.withdrawals.clone();
         let mut volumes = BTreeSet::new();
@@ -110,13 +109,11 @@ impl Reports {
     }
 
     /// Clients are no longer steered away from this node.
-    #[doc(hidden)]
     pub fn offer_again(&mut self, addr: &str, now: Duration) {
         self.arrivals.returned(addr, now, self.arrivals.is_loading(addr));
     }
 
     /// Clients are no longer steered away from this partition.
-    #[doc(hidden)]
     pub fn offer_partition_again(&mut self, id: PartitionId, now: Duration) {
         self.arrivals.created(id, now);
     }

@@ -9,7 +9,6 @@ use crate::model::{FlashNode, MediaType};
 use crate::plan::world::{
     WALL, World, data_addr, data_heartbeat, meta_addr, meta_heartbeat, meta_report,
 };
-use crate::view::metrics::{Known, leader};
 use crate::wire::report::{
     BadDiskStat, FlashNodeDiskCacheStat, FlashNodeHeartbeatResponse, StatOfStorageClass,
 };
@@ -21,13 +20,10 @@ fn lines(page: &Page) -> Vec<String> {
 
 fn of_leader(world: &World, features: &Memory, unlike: &[u64]) -> Vec<String> {
     let mut page = Page::new("");
-    let known = Known {
-        cluster: world.view(),
-        statistics: &Statistics::default(),
-        features,
-        unlike: &unlike.iter().map(|id| (PartitionId(*id), Differences::default())).collect(),
-    };
-    leader(&mut page, &known, &[]);
+    let unlike = unlike.iter().map(|id| (PartitionId(*id), Differences::default())).collect();
+    of_cluster(&mut page, &world.view(), &Statistics::default(), &unlike);
+    features.gauges(&mut page, &world.view());
+    super::of_leader(&mut page, &world.view(), &[]);
     lines(&page)
 }
 

@@ -28,13 +28,11 @@ pub struct MetaPartitionLoadResponse {
 
 impl MetaPartitionLoadResponse {
     /// `None`: the node is older than v3.5.2. Its commit index is then 0 while it stores a snapshot.
-    #[doc(hidden)]
     pub fn raft_status(&self) -> Option<&RaftStatus> {
         Some(&self.raft_info.raft_status).filter(|it| **it != RaftStatus::default())
     }
 
     /// It already shows the index and the counts of a snapshot that it has not stored yet.
-    #[doc(hidden)]
     pub fn is_storing_snapshot(&self) -> bool {
         self.raft_status().map_or(self.committed_id < self.apply_id, |it| it.restoring_snapshot)
     }

@@ -62,7 +62,6 @@ impl Fingerprint {
 }
 
 /// The storage node whose heartbeat response this is, by the first bytes of the task as Go writes it.
-#[doc(hidden)]
 pub fn heartbeat_sender(body: &[u8]) -> Option<&str> {
     let head = &body[..body.len().min(HEAD_BYTES)];
     let at = find(head, NODE)?;

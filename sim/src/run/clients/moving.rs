@@ -3,7 +3,7 @@
 use crate::http::query;
 use crate::nodes::Kind;
 use crate::run::history::{Op, Way};
-use cfs_master::internal::plan::fence;
+use cfs_master::plan::fence;
 use serde_json::Value;
 use std::collections::BTreeSet;
 

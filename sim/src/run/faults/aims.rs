@@ -3,7 +3,7 @@
 use crate::run::fault::Fault;
 use crate::run::options::{Disaster, Options, Profile};
 use crate::world::entropy::Stream;
-use cfs_master::internal::marks::Branch;
+use cfs_master::marks::Branch;
 
 /// Gives every fault that waits for an unreachable mark another one.
 pub fn correct(mut options: Options) -> Options {

@@ -2,7 +2,7 @@
 
 use crate::run::cluster::Cluster;
 use crate::tally;
-use cfs_master::internal::marks;
+use cfs_master::marks;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 

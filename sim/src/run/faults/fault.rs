@@ -26,7 +26,7 @@
 
 use crate::nodes::Mishap;
 use crate::run::crash_point::CrashPoint;
-use cfs_master::internal::marks::Branch;
+use cfs_master::marks::Branch;
 use cfs_master::model::{Phase, Task};
 use serde::{Deserialize, Serialize};
 use std::fmt;

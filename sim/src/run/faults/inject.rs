@@ -22,7 +22,7 @@ use crate::world::network::link::{Latency, Link};
 use crate::world::probe::Verdict;
 use crate::world::trace::What;
 use crate::world::{Crash, HostId};
-use cfs_master::internal::marks::Branch;
+use cfs_master::marks::Branch;
 use cfs_master::model::PartitionKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};

@@ -3,7 +3,7 @@
 use crate::run::fault::{Fault, Planned};
 use crate::tally;
 use crate::world::{HostId, World, running_host};
-use cfs_master::internal::marks::{self, Branch};
+use cfs_master::marks::{self, Branch};
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};

@@ -4,10 +4,10 @@
 use super::{Scene, founding};
 use crate::run::moving::one_of;
 use crate::world::entropy::Stream;
-use cfs_master::internal::plan::autopilot::{Kept, Lowered, record_of};
 use cfs_master::model::{
     Autopilot, ClusterValue, DataNode, Duty, DutyMode, Hold, MetaNode, QuietKind, Silence, Volume,
 };
+use cfs_master::plan::autopilot::{Kept, Lowered, record_of};
 use cfs_master::state::{State, Txn};
 use std::sync::Arc;
 

@@ -3,8 +3,8 @@
 use super::Scene;
 use super::wire::Hosts;
 use crate::nodes::{Call, Heartbeat};
-use cfs_master::internal::marks::Branch;
 use cfs_master::limits::{CHECK_INTERVAL, HEARTBEAT_INTERVAL, MOVES_REST};
+use cfs_master::marks::Branch;
 use cfs_master::master::moves::changes::{make_unless_overtaken, peers};
 use cfs_master::master::moves::decisions::Job;
 use cfs_master::master::moves::replica_meta::{forgotten_members, unwanted_member};

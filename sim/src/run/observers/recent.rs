@@ -1,8 +1,8 @@
 //! Changes of nodes and settings that a choice may not have seen, because it was made before they were committed.
 
 use crate::checks::diff::changes;
-use cfs_master::internal::plan::moves::drain::meta::ACTOR as META_DRAIN;
 use cfs_master::model::Move;
+use cfs_master::plan::moves::drain::meta::ACTOR as META_DRAIN;
 use cfs_master::state::State;
 use std::time::Duration;
 

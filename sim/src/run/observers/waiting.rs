@@ -4,10 +4,10 @@ use super::planning::Leader;
 use crate::checks::deletions::is_finally_deleted;
 use crate::checks::ground::Ground;
 use crate::checks::waits::{Stated, Work};
-use cfs_master::internal::plan::moves::precedence::{RECOVER, SCRUB_REPAIR};
-use cfs_master::internal::plan::waits::{Awaits, Reason};
 use cfs_master::model::{Brake, Duty, Ending, Move, PartitionKey, PartitionKind, Phase};
 use cfs_master::plan::autopilot::record_of;
+use cfs_master::plan::moves::precedence::{RECOVER, SCRUB_REPAIR};
+use cfs_master::plan::waits::{Awaits, Reason};
 
 pub fn stated(ground: &Ground<'_>, Leader { live, .. }: &Leader<'_>) -> Vec<Stated> {
     let (state, record, pilot) = (ground.state, record_of(ground.state), live.pilot());

@@ -3,11 +3,11 @@
 use super::desk::{CHECKED_WITHIN, Desk};
 use super::{Judged, VOLUME};
 use crate::nodes::{Kind, Mishap};
-use cfs_master::internal::plan::fence::APPENDS_CONTINUE;
-use cfs_master::internal::wire::release::Release;
 use cfs_master::limits::GIB;
 use cfs_master::model::{Counter, Duty, PartitionKind};
+use cfs_master::plan::fence::APPENDS_CONTINUE;
 use cfs_master::wire::opcode::Opcode;
+use cfs_master::wire::release::Release;
 use serde_json::Value;
 use std::collections::BTreeSet;
 

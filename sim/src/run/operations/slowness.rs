@@ -4,7 +4,7 @@ use super::desk::Desk;
 use super::{Judged, VOLUME};
 use crate::checks::incidents::items;
 use crate::nodes::Kind;
-use cfs_master::internal::wire::release::Release;
+use cfs_master::wire::release::Release;
 use serde_json::json;
 
 /// A slow node has been marked by then, and its volumes have new views.

@@ -33,7 +33,7 @@ impl Installed {
             stream: Stream::new(options.seed, &["installed"]),
         }));
         let same = installed.clone();
-        cfs_master::internal::version::simulate(move || {
+        cfs_master::version::simulate(move || {
             let n = hosts.iter().position(|it| Some(*it) == running_host())?;
             Some(same.lock().expect("lock").versions[n])
         });

@@ -2,7 +2,7 @@
 
 use crate::nodes::Fleet;
 use crate::world::entropy::Stream;
-use cfs_master::internal::wire::release::Release;
+use cfs_master::wire::release::Release;
 
 /// A quarter, half or all of them. v3.4.0 is not mixed, because no replica may move to it from newer nodes.
 pub fn mix(fleet: &Fleet, stream: &mut Stream) {

@@ -3,7 +3,7 @@
 use super::cluster::Cluster;
 use crate::nodes::Kind;
 use cfs_master::env::Env;
-use cfs_master::internal::plan::reading::Reading;
+use cfs_master::plan::reading::Reading;
 use cfs_master::verifier::{Hashes, PORT_DEFAULT, Verifier};
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -5,7 +5,7 @@ use super::super::probe::{Place, Point, Verdict};
 use super::super::trace::{What, hash_bytes};
 use super::{EndState, Net};
 use cfs_master::env::Io;
-use cfs_master::internal::wire::{opcode::Opcode, packet::MAGIC};
+use cfs_master::wire::{opcode::Opcode, packet::MAGIC};
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;

@@ -5,8 +5,8 @@ use crate::scrub::ended;
 use crate::support::led;
 use crate::support::partition::{OnPartition, on_single_master};
 use cfs_master::ids::PartitionId;
-use cfs_master::internal::plan::corrupt::Corrupt;
 use cfs_master::model::{Finding, FindingKind};
+use cfs_master::plan::corrupt::Corrupt;
 use cfs_master::state::State;
 use cfs_sim::nodes::{Damage, Write};
 

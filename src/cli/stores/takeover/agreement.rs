@@ -5,7 +5,7 @@
 //! can exist, and each gives them to its Go master.
 
 use super::offers::Offer;
-use cfs_master::internal::Quorum;
+use cfs_master::quorum::Quorum;
 
 /// What responds on another machine.
 pub(super) enum Peer {

@@ -4,7 +4,7 @@
 //! next leader continues there. v3.5.3 skips partitions that were begun.
 
 pub use super::released::leaver;
-pub use crate::internal::model::balance::DONE_KEPT_SECS;
+pub use crate::model::balance::DONE_KEPT_SECS;
 
 use super::{ends, kind, not_enough, other_destinations, replica_after, status};
 use crate::ids::PartitionId;

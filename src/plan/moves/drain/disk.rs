@@ -170,7 +170,6 @@ pub fn fail_partition(txn: &mut Txn, disk: &DecommissionDisk, id: PartitionId, w
 }
 
 /// Moves a drain's failure into the drain's record, if another move has overwritten it on the partition.
-#[doc(hidden)]
 pub fn keep_failure(txn: &mut Txn, before: &DataPartition, after: &DataPartition) {
     let has_failed = |dp: &DataPartition| dp.decommission_status == DecommissionStatus::FAIL;
     if !has_failed(before) || has_failed(after) {

@@ -17,7 +17,6 @@ use crate::wire::reply::ApiError;
 ///
 /// # Errors
 /// It stays in the queue.
-#[doc(hidden)]
 pub fn admit(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,

@@ -4,7 +4,7 @@
 use super::worker::{CPU_MILLIS, Line};
 use cfs_master::api::route::Effect;
 use cfs_master::api::table;
-use cfs_master::internal::marks::Branch;
+use cfs_master::marks::Branch;
 use cfs_sim::checks::exemptions;
 use cfs_sim::checks::model::Verb;
 use cfs_sim::run::fault::CLASSES;
