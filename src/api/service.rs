@@ -302,8 +302,7 @@ impl Service {
             return Reply::plain(StatusCode::TOO_MANY_REQUESTS, text).into_response(None);
         };
         let allowed = self.authorize(&ctx, &state).await;
-        let ticket = allowed.as_ref().ok().and_then(Option::as_deref);
-        let by = Arc::new(audit::caller(&ctx, &state, ticket));
+        let by = Arc::new(audit::caller(&ctx, &state, &allowed));
         ctx.caller = by.clone();
         let allowed = allowed.and_then(|_| v3_6::translate(&mut ctx));
         let warning = match allowed.and_then(|()| scrutiny::examine(&ctx)) {

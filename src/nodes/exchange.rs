@@ -16,6 +16,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 /// Writing a packet to a node.
 pub const NODE_WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The body of a node's reply. The longest real one lists 60,000 extents, in 12 MB.
+pub const NODE_REPLY_BYTES_MAX: usize = 32 << 20;
+
 /// What went wrong with an exchange, and whether the node can have seen the request.
 #[derive(Debug, thiserror::Error)]
 pub enum ExchangeError {
@@ -122,6 +125,9 @@ pub(crate) async fn read_packet(stream: &mut dyn Io) -> Result<Packet, ExchangeE
         versions = decode_versions(&items);
     }
     let (arg_len, data_len) = header.body_lens()?;
+    if data_len > NODE_REPLY_BYTES_MAX {
+        return Err(PacketError::DataTooLong { got: data_len, limit: NODE_REPLY_BYTES_MAX }.into());
+    }
     Ok(Packet {
         header,
         versions,

@@ -81,6 +81,17 @@ impl Lines {
     }
 }
 
+/// Unpacks no more than the beginning of a file that is no backup.
+fn unpack(file: &[u8], text: &mut Vec<u8>) -> std::io::Result<usize> {
+    let mut unpacked = GzDecoder::new(file).take(KIND_OF_ANY_FORM.len() as u64);
+    let begun = unpacked.read_to_end(text)?;
+    if text != KIND_OF_ANY_FORM.as_bytes() {
+        return Ok(begun);
+    }
+    unpacked.set_limit(limits::SNAPSHOT_BYTES_MAX as u64);
+    unpacked.read_to_end(text)
+}
+
 impl Backup {
     /// Reads the file, compressed or not.
     ///
@@ -93,9 +104,7 @@ impl Backup {
         let is_plain = plain.starts_with(KIND_OF_ANY_FORM.as_bytes());
         let read = match is_plain {
             true => Ok(0),
-            false => {
-                GzDecoder::new(file).take(limits::SNAPSHOT_BYTES_MAX as u64).read_to_end(&mut text)
-            }
+            false => unpack(file, &mut text),
         };
         let text = if is_plain { plain } else { &text };
         let mut lines = text.split(|byte| *byte == b'\n').peekable();

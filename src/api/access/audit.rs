@@ -10,13 +10,14 @@ use crate::wire::reply::ApiError;
 
 const NEW_VOLUME: &str = "/admin/createVol";
 
-/// The caller with its request. `ticket`: the client whose ticket it presented.
-pub fn caller(ctx: &Ctx, state: &State, ticket: Option<&str>) -> Caller {
+/// The caller with its request. `allowed`: its authorization, with the client whose ticket it presented.
+pub fn caller(ctx: &Ctx, state: &State, allowed: &Result<Option<String>, ApiError>) -> Caller {
+    let ticket = allowed.as_ref().ok().and_then(Option::as_deref);
     let is_audited = !scrutiny::only_reads(ctx) && guard::needed(ctx) >= Role::Owner;
     let is_volume =
         |name: &String| ctx.route.path == NEW_VOLUME || state.volume_by_name(name).is_some();
     let request = is_audited.then(|| {
-        let fields = graphql::routes::fields(ctx);
+        let fields = graphql::routes::fields(ctx, allowed.is_ok());
         Request {
             route: ctx.route.path,
             may_only_read: fields.is_some(),

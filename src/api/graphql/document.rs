@@ -62,6 +62,13 @@ pub enum Literal {
     Object(Vec<(String, Literal)>),
 }
 
+/// Where a value stands. The default of a variable cannot name another one.
+#[derive(Clone, Copy, PartialEq)]
+enum Place {
+    Default,
+    Argument,
+}
+
 #[derive(Clone, Debug, PartialEq)]
 enum Token {
     End,
@@ -308,7 +315,7 @@ impl<'a> Parser<'a> {
         self.expect(":")?;
         // The type is not used: that of the argument counts.
         self.type_ref(0)?;
-        Ok(if self.take("=")? { Some((name, self.literal(0)?)) } else { None })
+        Ok(if self.take("=")? { Some((name, self.literal(0, Place::Default)?)) } else { None })
     }
 
     fn fragment(&mut self) -> Result<(String, Vec<Selection>), String> {
@@ -376,7 +383,7 @@ impl<'a> Parser<'a> {
         self.some("(", ")", |parser| {
             let name = parser.name()?;
             parser.expect(":")?;
-            Ok((name, parser.literal(0)?))
+            Ok((name, parser.literal(0, Place::Argument)?))
         })
     }
 
@@ -388,15 +395,15 @@ impl<'a> Parser<'a> {
         Ok(directives)
     }
 
-    fn literal(&mut self, depth: usize) -> Result<Literal, String> {
+    fn literal(&mut self, depth: usize, place: Place) -> Result<Literal, String> {
         self.check_depth(depth)?;
-        if self.take("$")? {
+        if place == Place::Argument && self.take("$")? {
             return self.name().map(Literal::Variable);
         }
         if self.take("[")? {
             let mut items = Vec::new();
             while !self.take("]")? {
-                items.push(self.literal(depth + 1)?);
+                items.push(self.literal(depth + 1, place)?);
             }
             return Ok(Literal::List(items));
         }
@@ -405,7 +412,7 @@ impl<'a> Parser<'a> {
             while !self.take("}")? {
                 let name = self.name()?;
                 self.expect(":")?;
-                members.push((name, self.literal(depth + 1)?));
+                members.push((name, self.literal(depth + 1, place)?));
             }
             return Ok(Literal::Object(members));
         }

@@ -24,6 +24,9 @@ pub struct Asked {
 /// Fields that one request may have, those of its fragments included.
 const FIELDS_MAX: usize = 10_000;
 
+/// Memory for the arguments of one request, with each use of a variable or fragment counted. Bytes.
+const ARGUMENT_BYTES_MAX: usize = 4 << 20;
+
 /// Reads a request.
 ///
 /// # Errors
@@ -46,7 +49,7 @@ pub fn read(query: &str, variables: Map<String, Value>) -> Result<Request, Strin
     if document.fragments.iter().any(|(name, _)| !used.contains(name.as_str())) {
         return Err("unused fragment".into());
     }
-    let mut reader = Reader { document: &document, variables, fields: 0, around: 0 };
+    let mut reader = Reader { document: &document, variables, fields: 0, bytes: 0, around: 0 };
     for (name, default) in &operation.defaults {
         if !reader.variables.contains_key(name) {
             let value = reader.value(default)?;
@@ -94,31 +97,56 @@ fn check_fragments<'a>(
     Ok(())
 }
 
+fn bytes_of(value: &Value) -> usize {
+    let inner = match value {
+        Value::String(text) => text.len(),
+        Value::Array(items) => items.iter().map(bytes_of).sum(),
+        Value::Object(members) => members.iter().map(|(key, it)| key.len() + bytes_of(it)).sum(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+    };
+    size_of::<Value>() + inner
+}
+
+fn check_bytes(bytes: usize) -> Result<(), String> {
+    match bytes > ARGUMENT_BYTES_MAX {
+        true => Err(format!("the arguments exceed the limit of {ARGUMENT_BYTES_MAX} bytes")),
+        false => Ok(()),
+    }
+}
+
 struct Reader<'a> {
     document: &'a Document,
     variables: Map<String, Value>,
     /// Read so far.
     fields: usize,
+    /// Of the arguments so far.
+    bytes: usize,
     /// How many fields enclose the one that is read.
     around: usize,
 }
 
 impl Reader<'_> {
-    fn value(&self, literal: &Literal) -> Result<Value, String> {
-        Ok(match literal {
-            Literal::Value(value) => value.clone(),
-            Literal::Variable(name) => self.variables.get(name).cloned().unwrap_or(Value::Null),
+    fn value(&mut self, literal: &Literal) -> Result<Value, String> {
+        let value = match literal {
+            Literal::Value(value) => value,
+            Literal::Variable(name) => self.variables.get(name).unwrap_or(&Value::Null),
             Literal::List(items) => {
-                Value::Array(items.iter().map(|item| self.value(item)).collect::<Result<_, _>>()?)
+                self.bytes += size_of::<Value>();
+                return items.iter().map(|item| self.value(item)).collect();
             }
-            Literal::Object(members) => Value::Object(self.arguments(members)?),
-        })
+            Literal::Object(members) => return self.arguments(members).map(Value::Object),
+        };
+        self.bytes += bytes_of(value);
+        check_bytes(self.bytes).map(|()| value.clone())
     }
 
-    fn arguments(&self, members: &[(String, Literal)]) -> Result<Map<String, Value>, String> {
+    fn arguments(&mut self, members: &[(String, Literal)]) -> Result<Map<String, Value>, String> {
         let mut arguments = Map::new();
         for (name, literal) in members {
-            if arguments.insert(name.clone(), self.value(literal)?).is_some() {
+            self.bytes += name.len();
+            let value = self.value(literal)?;
+            check_bytes(self.bytes)?;
+            if arguments.insert(name.clone(), value).is_some() {
                 return Err("duplicate arg".into());
             }
         }
@@ -126,7 +154,7 @@ impl Reader<'_> {
     }
 
     /// `@skip` decides if present, else `@include`. Other directives are ignored.
-    fn wanted(&self, directives: &[Directive]) -> Result<bool, String> {
+    fn wanted(&mut self, directives: &[Directive]) -> Result<bool, String> {
         let named = |wanted: &str| directives.iter().find(|directive| directive.name == wanted);
         let (directive, when) = match (named("skip"), named("include")) {
             (Some(skip), _) => (skip, false),
@@ -170,6 +198,8 @@ impl Reader<'_> {
                         continue;
                     }
                     let key = field.alias.as_ref().unwrap_or(&field.name).clone();
+                    self.bytes += key.len() + field.name.len();
+                    check_bytes(self.bytes)?;
                     self.around += 1;
                     let fields = field
                         .selections

@@ -89,9 +89,12 @@ async fn answer(ctx: &Ctx, schema: &Schema, caller: &Caller) -> Result<Value, St
 }
 
 /// The names of the mutations or queries, without their arguments, which may be secrets. `None`: the
-/// route is not one of GraphQL.
-pub fn fields(ctx: &Ctx) -> Option<String> {
+/// route is not one of GraphQL. The request of a caller who is not allowed is not read.
+pub fn fields(ctx: &Ctx, is_allowed: bool) -> Option<String> {
     ROUTES.iter().find(|route| route.path == ctx.route.path)?;
+    if !is_allowed {
+        return Some(String::new());
+    }
     let asked = read(&ctx.body).and_then(|(query, variables)| request::read(&query, variables));
     let names: Vec<String> = asked.into_iter().flat_map(|it| it.fields).map(|it| it.name).collect();
     Some(names.join(" ").chars().take(ASKED_CHARS_MAX).collect())
