@@ -17,7 +17,7 @@ use crate::wire::request::{RuleTask, SnapshotVerDelTask, VolVersionInfo};
 use crate::wire::task::status;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A new leader refuses to start scans by hand before this.
@@ -173,13 +173,27 @@ fn next_at(wall_secs: i64, hour: u8) -> i64 {
 
 /// Scans that the enabled rules of the volumes in `scope` ask for.
 fn wanted(state: &State, scope: Scope<'_>) -> Vec<LcTask> {
-    let exists = |name: &str| state.volume_by_name(name).is_some_and(|volume| !volume.is_deleted());
-    let configurations =
-        state.lc_configurations.values().filter(|configuration| exists(&configuration.vol_name));
+    let configurations = state.lc_configurations.values().filter(|configuration| {
+        let is_meant = match scope {
+            Scope::All => true,
+            Scope::Volume(volume) | Scope::Rule { volume, .. } => volume == configuration.vol_name,
+        };
+        is_meant && may_be_scanned(state, &configuration.vol_name)
+    });
     let tasks = configurations.flat_map(|configuration| {
         configuration.rules.iter().filter(is_scanned).map(|rule| task(configuration, rule))
     });
     tasks.filter(|task| scope.has_task(task)).collect()
+}
+
+/// A lifecycle node panics when the meta nodes say that the volume is forbidden.
+fn may_be_scanned(state: &State, volume: &str) -> bool {
+    state.volume_by_name(volume).is_some_and(|it| !it.is_deleted() && !it.forbidden)
+}
+
+/// A waiting scan by its rule as that is now. `None`: it is no longer wanted.
+pub fn current(state: &State, task: &LcTask) -> Option<LcTask> {
+    wanted(state, Scope::Volume(&task.vol_name)).into_iter().find(|it| it.id == task.id)
 }
 
 fn is_scanned(rule: &&LcRule) -> bool {
@@ -388,15 +402,13 @@ impl Jobs {
             .collect()
     }
 
-    /// Deleted volumes that still have scans.
-    pub fn volumes_gone(&self, state: &State) -> Vec<String> {
+    /// Volumes that are deleted or forbidden and still have scans, or with a running scan whose rule has
+    /// been disabled or deleted.
+    pub fn volumes_to_stop(&self, state: &State) -> BTreeSet<String> {
         let waiting = state.lc_tasks.values().map(|task| task.vol_name.clone());
-        let mut volumes: Vec<String> =
-            waiting.chain(self.running(state).map(|result| result.volume)).collect();
-        volumes.sort_unstable();
-        volumes.dedup();
-        volumes.retain(|name| state.volume_by_name(name).is_none_or(|volume| volume.is_deleted()));
-        volumes
+        let running = self.running(state).filter(|it| again(state, it).is_none());
+        let running = running.map(|result| result.volume);
+        waiting.filter(|name| !may_be_scanned(state, name)).chain(running).collect()
     }
 
     /// No scan waits or runs.

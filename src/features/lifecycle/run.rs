@@ -146,18 +146,20 @@ pub(crate) async fn heard(master: &Master, addr: &str, said: LcNodeHeartbeatResp
 
 async fn give_scan(master: &Master, addr: &str, task: &LcTask) -> Result<(), ApiError> {
     let key = Key::LcTask(task.id.clone()).to_string();
-    let given = given(task, addr, time_now(master));
+    let now = time_now(master);
     let taken = master
-        .commit("scan given to a node", |_, txn| {
+        .commit("scan given to a node", |state, txn| {
             if txn.read::<LcTask>(&key).is_none_or(|present| *present != *task) {
-                return Ok(false);
+                return Ok(None);
             }
             txn.delete::<LcTask>(&key);
-            txn.put(given.clone());
-            Ok(true)
+            let task = super::rules::current(state, task);
+            task.iter().for_each(|it| txn.put(given(it, addr, now)));
+            Ok(task)
         })
         .await?;
-    if taken {
+    if let Some(task) = &taken {
+        let given = given(task, addr, now);
         master.live().features.lifecycle.scan_given(
             task.id.clone(),
             addr,
@@ -363,15 +365,15 @@ pub(crate) async fn check(master: &Master) {
             }
         }
     }
-    let gone = master.live().features.lifecycle.volumes_gone(&master.state());
+    let gone = master.live().features.lifecycle.volumes_to_stop(&master.state());
     for volume in gone {
         match stop_scans(master, ACTOR, Scope::Volume(&volume)).await {
             Ok(stopped) if stopped.errors.is_empty() => {}
             Ok(stopped) => {
-                tracing::warn!(volume, errors = ?stopped.errors, "failed to stop the lifecycle scans of a deleted volume: will retry")
+                tracing::warn!(volume, errors = ?stopped.errors, "failed to stop the lifecycle scans of a volume: will retry")
             }
             Err(why) => {
-                tracing::warn!(volume, %why, "failed to stop the lifecycle scans of a deleted volume: will retry")
+                tracing::warn!(volume, %why, "failed to stop the lifecycle scans of a volume: will retry")
             }
         }
     }
