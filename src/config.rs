@@ -124,10 +124,8 @@ pub struct Config {
     pub volume_force_deletion: bool,
     /// `volDeletionDentryThreshold`.
     pub volume_deletion_dentry_threshold: u64,
-    /// `enableDirectDeleteVol`: false makes the delayed deletion the only kind.
-    pub enable_direct_delete_volume: bool,
-    /// `enableDirectDeleteVol` is not in the file.
-    pub direct_deletion_is_default: bool,
+    /// `enableDirectDeleteVol`. `None`: only a volume without files is deleted at once.
+    pub enable_direct_delete_volume: Option<bool>,
 
     /// `raftPartitionCanUseDifferentPort`.
     pub raft_partition_can_use_different_port: bool,
@@ -368,8 +366,8 @@ impl Config {
             bind_ip,
             listen: port(r, "listen")?,
             peers,
-            wal_dir: r.required("walDir", "the directory of the raft log")?.into(),
-            store_dir: r.required("storeDir", "the directory of the state store")?.into(),
+            wal_dir: r.directory("walDir", "the directory of the raft log")?,
+            store_dir: r.directory("storeDir", "the directory of the state store")?,
             log_dir: r.text("logDir").map(PathBuf::from),
             log_level: log_level(r),
             log_rotate_size_mib: r.ranged(
@@ -430,8 +428,8 @@ impl Config {
             monitor_push_addr: r.text("monitorPushAddr").unwrap_or_default(),
             volume_force_deletion: r.flag("volForceDeletion", true),
             volume_deletion_dentry_threshold,
-            enable_direct_delete_volume: r.flag("enableDirectDeleteVol", true),
-            direct_deletion_is_default: !r.has("enableDirectDeleteVol"),
+            enable_direct_delete_volume: Some(r.flag("enableDirectDeleteVol", false))
+                .filter(|_| r.has("enableDirectDeleteVol")),
             raft_partition_can_use_different_port: r
                 .flag("raftPartitionCanUseDifferentPort", false),
             allow_multiple_replicas_on_same_machine: r
@@ -632,7 +630,7 @@ mod tests {
         );
         assert_eq!((config.node_set_cap, config.meta_node_reserved_mem), (18, 1 << 30));
         assert!(
-            config.enable_direct_delete_volume
+            config.enable_direct_delete_volume.is_none()
                 && config.enable_follower_cache
                 && config.exporter_enable
         );

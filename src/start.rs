@@ -147,13 +147,6 @@ async fn put_together(env: Env, config: Config) -> Result<Running, StartError> {
     if let Some(name) = master.safeguards().other_name {
         tracing::error!(target: ALWAYS, "clusterName is {:?}, but the stored metadata belongs to cluster {name:?}: correct the configuration", config.cluster_name);
     }
-    if config.direct_deletion_is_default && master.deletes_at_once() {
-        tracing::info!(
-            target: ALWAYS,
-            "enableDirectDeleteVol is not set: volumes are deleted immediately and cannot be restored. Set it to \"false\" to keep them \
-             restorable until the cluster's deletion delay expires"
-        );
-    }
     Ok(Running { master, consensus, server, leading })
 }
 

@@ -79,8 +79,6 @@ impl Init {
             ("logDir", self.logs.display().to_string()),
             ("logLevel", "info".to_owned()),
             ("exporterPort", "17020".to_owned()),
-            // A deleted volume can be restored for two days.
-            ("enableDirectDeleteVol", "false".to_owned()),
             ("autopilot", "heal".to_owned()),
         ];
         let line = |(key, value): (&str, String)| {

@@ -2,11 +2,13 @@
 //! numbers may stand for each other, and what v3.5.3 ignores in silence becomes a warning.
 
 use super::{ConfigError, Warning};
+use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::{Map, Value};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::ops::RangeInclusive;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// Explains a JSON syntax error, for operators who write JSON by hand.
@@ -30,6 +32,22 @@ fn explained(text: &str, error: &serde_json::Error) -> String {
 /// The number of the line in which the byte `at` is.
 pub(super) fn line_at(text: &str, at: usize) -> usize {
     text[..at].matches('\n').count() + 1
+}
+
+/// Reads the keys of an object, repeated ones too.
+struct Keys;
+
+impl<'de> Visitor<'de> for Keys {
+    type Value = Vec<String>;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        let next = || map.next_entry().transpose();
+        std::iter::from_fn(next).map(|entry| entry.map(|(key, IgnoredAny)| key)).collect()
+    }
 }
 
 /// One configuration object, and what was found odd about it so far.
@@ -59,6 +77,11 @@ impl<'a> Reader<'a> {
             None => return Err(wrong("expected one JSON object: the file is empty".into())),
         };
         let reader = Self { file, values, asked: RefCell::default(), warnings: RefCell::default() };
+        let mut seen = BTreeSet::new();
+        let keys = serde_json::Deserializer::from_str(text).deserialize_map(Keys);
+        for key in keys.into_iter().flatten().filter(|it| !seen.insert(it.clone())) {
+            reader.warn(&key, "the key is repeated: only its last value counts");
+        }
         let behind = &text[found.byte_offset()..];
         if !behind.trim().is_empty() {
             let begins = text.len() - behind.trim_start().len();
@@ -209,11 +232,27 @@ impl<'a> Reader<'a> {
         value
     }
 
+    /// A directory that must be the same at every start.
+    pub(super) fn directory(&self, key: &'static str, what: &str) -> Result<PathBuf, ConfigError> {
+        let path = PathBuf::from(self.required(key, what)?);
+        if path.is_relative() {
+            let text =
+                "a relative path: started from another directory, the master finds no cluster";
+            self.warn(key, text);
+        }
+        Ok(path)
+    }
+
     /// A fraction; a text that is no number stops the start.
     pub(super) fn fraction(&self, key: &'static str, default: f64) -> Result<f64, ConfigError> {
         let Some(text) = self.text(key) else { return Ok(default) };
         match text.parse() {
-            Ok(number) if f64::is_finite(number) => Ok(number),
+            Ok(number) if f64::is_finite(number) => {
+                if !(0.0..=1.0).contains(&number) {
+                    self.warn(key, format!("{number} is no fraction: write 0.75 for 75 %"));
+                }
+                Ok(number)
+            }
             _ => Err(self.error(key, format_args!("a number, found {text:?}"))),
         }
     }

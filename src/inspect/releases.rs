@@ -84,7 +84,7 @@ async fn release(
                 // The first tiny extent, which every replica has.
                 let mut request = Packet::request(Opcode::GET_ALL_WATERMARKS, 0, id, "[1]".into());
                 request.header.extent_type = 0;
-                client.call_plain(request).await.map(|it| Release::of_extents(&it))
+                client.call_plain(request).await.map(|it| Release::of_extents(&it.data))
             }
             PartitionKind::Meta => {
                 let request = encode(&MetaPartitionRequest { partition_id: id });

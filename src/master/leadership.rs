@@ -18,6 +18,7 @@ use crate::master::checks::{
 };
 use crate::master::cleanup::cleanup_round;
 use crate::master::deletion::delete_volumes;
+use crate::master::divergence::{DIVERGENCE_INTERVAL, divergence_round};
 use crate::master::empty_partitions::clean_round;
 use crate::master::fault_domains::{check_fault_domains, found_fault_domains};
 use crate::master::heartbeat::heartbeat_round;
@@ -234,6 +235,9 @@ const ROUNDS: &[Round] = &[
     Round::new("fault domains", limits::CHECK_INTERVAL, |m, _| Box::pin(check_fault_domains(m))),
     Round::changing("volume deletion", limits::CHECK_INTERVAL, |m, term| {
         Box::pin(delete_volumes(m, term))
+    }),
+    Round::changing("meta divergence", DIVERGENCE_INTERVAL, |m, term| {
+        Box::pin(divergence_round(m, term))
     }),
     Round::new("meta partition loads", META_LOAD_INTERVAL, |m, term| {
         Box::pin(load_meta_partitions(m, term))

@@ -40,6 +40,7 @@ pub struct Live {
     pub(crate) loads: loading::Loads,
     pub(super) tombstones: cleanup::Tombstones,
     pub(super) delays: marking::Delays,
+    pub(super) last_mounts: super::mounts::LastMounts,
     pub cleanings: empty_partitions::Cleanings,
     pub moves: moves::MoveTracker,
     pub(crate) refused: probe::Refused,

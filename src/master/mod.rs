@@ -34,9 +34,11 @@ pub(crate) use nodes::probe;
 pub use nodes::{admission, fault_domains, fresh, heartbeat, register, reported, senders};
 use replicas::ongoing;
 pub(crate) use replicas::replica;
-pub use replicas::{checks, cleanup, compare, empty_partitions, leaders, loading, partitions};
+pub use replicas::{
+    checks, cleanup, compare, divergence, empty_partitions, leaders, loading, partitions,
+};
 pub use volumes::{
-    cached, clients, deletion, followed, inode_ranges, marking, usage_limits, volume,
+    cached, clients, deletion, followed, inode_ranges, marking, mounts, usage_limits, volume,
 };
 
 use crate::config::Config;
@@ -161,13 +163,6 @@ impl Master {
     /// The records come from a backup, and have not been compared with the nodes yet.
     pub fn is_restored(&self) -> bool {
         self.state().restored.is_some()
-    }
-
-    /// A volume is deleted at once, without the cluster's delay. Where the configuration does not say,
-    /// an imported cluster keeps the delay that it had under v3.5.3.
-    pub(crate) fn deletes_at_once(&self) -> bool {
-        let keeps_delay = self.config.direct_deletion_is_default && self.state().imported.is_some();
-        self.config.enable_direct_delete_volume && !keeps_delay
     }
 
     /// A snapshot of the leader is replacing the state right now.

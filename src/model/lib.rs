@@ -57,7 +57,7 @@ pub use lifecycle::{
     LcConfiguration, LcExpiration, LcFilter, LcNode, LcResult, LcRule, LcTask, LcTransition,
 };
 pub use limiters::{ApiLimit, ApiLimits, S3Limit, S3Nodes};
-pub use meta_partition::MetaPartition;
+pub use meta_partition::{Divergence, MetaPartition};
 pub use moves::{
     Baseline, EmptyNode, Ending, Evidence, FailedAttempt, Leftover, Move, PastMove, Phase,
     StepTaken, Task, Transfer,

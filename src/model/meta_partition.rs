@@ -31,6 +31,23 @@ record! {
         freeze: Freeze = "Freeze";
         /// Unix seconds.
         last_del_replica_time: i64 = "LastDelReplicaTime";
+        /// The end that the replicas are told during a split. Clients get it once the replicas have agreed.
+        proposed_end: Option<u64> = "proposed-end", unless Option::is_none;
+        divergence: Option<Box<Divergence>> = "divergence", unless Option::is_none;
+    }
+}
+
+record! {
+    /// The replicas of a meta partition have different contents.
+    pub struct Divergence {
+        /// The hosts of the wrong replicas. Empty if nobody knows which are right.
+        deviating: Vec<String> = "deviating";
+        /// Their counts are equal, so only a scrub can see the difference, or its end.
+        has_equal_counts: bool = "has-equal-counts";
+        /// For operators.
+        text: String = "text";
+        /// Unix seconds.
+        since: i64 = "since";
     }
 }
 
@@ -61,6 +78,32 @@ impl MetaPartition {
     /// The volume's last partition, which takes all further inodes.
     pub fn is_open(&self) -> bool {
         self.end == INODE_MAX
+    }
+
+    /// The end of a split that is in progress. Release 1.0.0 leaves the proposal behind when it splits.
+    pub fn pending_end(&self) -> Option<u64> {
+        self.proposed_end.filter(|_| self.is_open())
+    }
+
+    /// The end that its replicas are to have.
+    pub fn end_for_replicas(&self) -> u64 {
+        self.pending_end().unwrap_or(self.end)
+    }
+
+    /// The replica on this node is known to be wrong.
+    pub fn deviates(&self, addr: &str) -> bool {
+        self.divergence.as_ref().is_some_and(|it| it.deviating.iter().any(|host| host == addr))
+    }
+
+    /// The replicas differ, and any of them may be the right one.
+    pub fn is_disputed(&self) -> bool {
+        self.divergence.as_ref().is_some_and(|it| it.deviating.is_empty())
+    }
+
+    /// The replica on this node has left, and its deviation with it. A dispute has to be found again.
+    pub fn forget_deviation(&mut self, addr: &str) {
+        self.divergence.iter_mut().for_each(|it| it.deviating.retain(|host| host != addr));
+        self.divergence.take_if(|it| it.deviating.is_empty());
     }
 
     /// A replica lies on this node.

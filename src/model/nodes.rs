@@ -33,6 +33,8 @@ record! {
         decommission_raft_force: bool = "DecommissionRaftForce";
         /// The decommission was requested with `verify=full`.
         verifies_bytes: bool = "verifies-bytes", unless std::ops::Not::not;
+        /// Disks that failed with replicas on them, which they may bring back after those were replaced.
+        failed_disks: Vec<String> = "failed-disks", unless Vec::is_empty;
         /// Data partitions to move; 0 is all.
         decommission_limit: i64 = "DecommissionLimit";
         decommission_weight: i64 = "DecommissionWeight";

@@ -37,6 +37,8 @@ record! {
         delete_exec_time: Time = "DeleteExecTime";
         /// Ours: seconds until a delayed deletion is due, whatever the wall clock says.
         deletion_remaining_secs: Option<i64> = "DeletionRemainingSecs", unless is_unset;
+        /// A client has mounted it. That mount would take the next volume of this name for its own.
+        was_mounted: bool = "was-mounted", unless is_unset;
         /// Set by v3.5.3 while a delayed deletion waits; without useful contents.
         user: Option<Box<Value>> = "User";
         cross_zone: bool = "CrossZone";

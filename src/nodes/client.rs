@@ -183,7 +183,7 @@ impl NodeClient {
     /// # Errors
     /// [`CallError`], with the texts of v3.5.3. The connection is closed in every case.
     pub async fn call(&self, task: &EncodedTask) -> Result<Bytes, CallError> {
-        self.call_with(&self.packet(task), &task.id).await
+        Ok(self.call_with(&self.packet(task), &task.id).await?.data)
     }
 
     /// The same with a packet that carries no task, such as nodes send to each other. Its request
@@ -191,7 +191,7 @@ impl NodeClient {
     ///
     /// # Errors
     /// [`CallError`].
-    pub async fn call_plain(&self, mut request: Packet) -> Result<Bytes, CallError> {
+    pub async fn call_plain(&self, mut request: Packet) -> Result<Packet, CallError> {
         request.header.req_id = self.shared.next_id();
         self.call_with(
             &request,
@@ -204,7 +204,7 @@ impl NodeClient {
         .await
     }
 
-    async fn call_with(&self, request: &Packet, id: &str) -> Result<Bytes, CallError> {
+    async fn call_with(&self, request: &Packet, id: &str) -> Result<Packet, CallError> {
         let number = request.header.req_id;
         let by = self.env.now() + NODE_COMMAND_WAITS_MAX;
         let Ok(_place) = self.env.until(by, self.shared.commands.acquire()).await else {
@@ -214,7 +214,7 @@ impl NodeClient {
             .exchange(request, limits::NODE_REPLY_TIMEOUT, request.header.opcode.may_be_repeated())
             .await;
         match outcome {
-            Ok(reply) if reply.header.result_code == ResultCode::OK => Ok(reply.data),
+            Ok(reply) if reply.header.result_code == ResultCode::OK => Ok(reply),
             Ok(reply) => Err(CallError::Refused {
                 code: reply.header.result_code,
                 message: String::from_utf8_lossy(&reply.data).into_owned(),

@@ -10,8 +10,8 @@ use crate::env::storage::each_piece;
 use crate::limits::META_IDS_STAGGERED;
 use crate::model::key;
 use crate::model::{
-    Autopilot, Counter, DataNode, DataPartition, DecommissionDisk, DecommissionStatus, Key, Record,
-    RestoreReplica, Restored, Survey,
+    Autopilot, Counter, DataNode, DataPartition, DecommissionDisk, DecommissionStatus, Key,
+    MetaPartition, Record, RestoreReplica, Restored, Survey,
 };
 use crate::offline::import::ImportError;
 use std::collections::BTreeMap;
@@ -161,6 +161,10 @@ fn rested(place: &Key, value: Vec<u8>) -> Option<Vec<u8>> {
             }
             partition.restore_replica = RestoreReplica::STOP;
         })),
+        // The lost masters may have finished the split, and the nodes tell how.
+        Key::MetaPartition(..) => {
+            Some(changed(place, value, |it: &mut MetaPartition| it.proposed_end = None))
+        }
         Key::Autopilot => Some(changed(place, value, |it: &mut Autopilot| {
             (it.outages, it.passes, it.pending) = Default::default();
         })),

@@ -1,6 +1,7 @@
 //! Which disks and replicas a data node's report calls broken.
 
 use crate::cluster::Cluster;
+use crate::go::List;
 use crate::model::{DataNode, DataPartition, PartitionStatus};
 use crate::reports::DataNodeReport;
 use crate::state::State;
@@ -23,6 +24,16 @@ fn dead_disks(report: &DataNodeReport) -> impl Iterator<Item = &str> {
     let unavailable = i64::from(PartitionStatus::UNAVAILABLE.0);
     let dead = report.disk_stats.iter().filter(move |it| it.status == unavailable);
     dead.map(|it| &it.disk_path).chain(report.lost_disks.iter()).map(String::as_str)
+}
+
+/// The disks of a node that must get no new replica.
+pub fn unusable_disks(cluster: &Cluster<'_>, addr: &str) -> List<String> {
+    let node = cluster.state.data_node_by_addr(addr);
+    let mut all = node.map(|it| it.decommissioned_disks.clone()).unwrap_or_default();
+    for disk in &cluster.data_node(addr).unmounted_disks {
+        all.push(disk.clone());
+    }
+    all
 }
 
 /// The partitions whose replica has I/O errors.

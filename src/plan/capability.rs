@@ -32,6 +32,8 @@ pub const SKIPS_ENTRIES: Capability = since(Release::V3_4_0, "resuming appends")
 pub const META_PING: Capability = since(Release::V3_5_0, "measuring response times");
 /// A node understands the packets of v3.5 clients, and the storage class of an inode.
 const STORAGE_CLASSES: Capability = since(Release::V3_5_0, "joining replicas on newer nodes");
+/// A packet can name the version of its protocol, and a node may refuse writes without it.
+pub const PACKET_VERSION: Capability = since(Release::V3_5_0, "numbering an extent");
 /// A data node reports the space on each disk.
 pub const DISK_STATS: Capability = since(Release::V3_5_1, "reporting disks");
 /// A meta node responds to the question whether a raft group is complete.

@@ -31,9 +31,12 @@ pub fn unverified(state: &State, key: PartitionKey) -> Option<&str> {
     state.moves.get(&key)?.unverified()
 }
 
-/// The scrubber is certain that this replica is damaged.
+/// A comparison has shown that this replica is damaged.
 pub fn is_condemned(state: &State, (kind, id): PartitionKey, addr: &str) -> bool {
-    kind == PartitionKind::Data && state.damage.get(&id).is_some_and(|it| it.condemns(addr))
+    match kind {
+        PartitionKind::Data => state.damage.get(&id).is_some_and(|it| it.condemns(addr)),
+        PartitionKind::Meta => state.meta_partitions.get(&id).is_some_and(|it| it.deviates(addr)),
+    }
 }
 
 /// The data partition is older than verified moves, so its replicas may differ where no CRC shows it.

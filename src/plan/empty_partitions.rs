@@ -11,10 +11,23 @@ use crate::wire::reply::ApiError;
 /// Empty partitions that a volume keeps, whatever the request says.
 const KEPT_MIN: usize = 2;
 
-/// No replica reports inodes or dentries, and it is not the partition that takes new inodes.
+/// Whether a partition has multipart uploads. No report counts them, and they need no inode of their partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Uploads {
+    None,
+    Some,
+    Unknown,
+}
+
+/// No replica reports inodes, dentries, transactions or files that wait for their deletion, and it is not the
+/// partition that takes new inodes.
 pub fn is_empty(reports: &Reports, partition: &MetaPartition) -> bool {
-    let holds =
-        |reported: &MetaPartitionReports| reported.inode_count() > 0 || reported.dentry_count() > 0;
+    let holds = |it: &MetaPartitionReports| {
+        let in_transactions =
+            [it.tx_count(), it.tx_rollback_inode_count(), it.tx_rollback_dentry_count()];
+        [it.inode_count(), it.dentry_count(), it.free_list_len()] != [0; 3]
+            || in_transactions != [0; 3]
+    };
     !reports.meta_partition(partition.partition_id).is_some_and(holds) && partition.end != INODE_MAX
 }
 
@@ -77,6 +90,7 @@ pub fn judge(cluster: &Cluster<'_>, partition: &MetaPartition) -> Frozen {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::moves::gate::permit_cleaning;
     use crate::wire::report::MetaPartitionReport;
     use crate::world::{World, meta_addr, meta_heartbeat, meta_report};
 
@@ -128,5 +142,30 @@ mod tests {
         assert_eq!(judge(&world.view(), &parts[2]), Frozen::Thaw);
         assert_eq!(judge(&world.view(), &parts[0]), Frozen::Thaw, "where the root belongs");
         assert_eq!(judge(&world.view(), &parts[4]), Frozen::Thaw, "where new inodes go");
+    }
+
+    #[test]
+    fn every_tree_has_to_be_empty() {
+        let fillers: [fn(&mut MetaPartitionReport); 5] = [
+            |it| it.dentry_cnt = 1,
+            |it| it.tx_cnt = 1,
+            |it| it.tx_rb_ino_cnt = 1,
+            |it| it.tx_rb_den_cnt = 1,
+            |it| it.free_list_len = 1,
+        ];
+        let (mut world, _, parts) = world();
+        let refusal =
+            |world: &World, uploads| permit_cleaning(&world.view(), &parts[1], uploads).err();
+        for fill in fillers {
+            hear(&mut world, &parts, &[]);
+            assert_eq!(refusal(&world, Uploads::None), None);
+            assert_eq!(refusal(&world, Uploads::Some), Some(Frozen::Thaw));
+            assert_eq!(refusal(&world, Uploads::Unknown), Some(Frozen::Wait));
+            let mut report =
+                MetaPartitionReport { inode_cnt: 0, ..meta_report(&parts[1], false, 11) };
+            fill(&mut report);
+            world.hear_meta(&meta_addr(1, 3), meta_heartbeat(64, 1, &[report]));
+            assert_eq!(refusal(&world, Uploads::None), Some(Frozen::Thaw));
+        }
     }
 }

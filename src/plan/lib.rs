@@ -7,7 +7,7 @@
 //! * `eligibility`, `usable`: which nodes may take a replica. `placement`: which do. `node_set`: which set takes a node.
 //! * `data_partition`, `meta_partition`, `volume`: their status, creation, splits and deletion.
 //! * `partition`: what data partitions and meta partitions have in common.
-//! * `meta_contents`: whether the replicas of a meta partition have the same contents.
+//! * `meta_agreement`: which replicas of a meta partition agree. `meta_contents`: v3.5.3's rougher test, for its views.
 //! * `empty_partitions`: which meta partitions may be frozen and cleaned.
 //! * `moves`: moving replicas between nodes, one step at a time.
 //! * `waits`: what work waits for, and the text of that.
@@ -33,6 +33,7 @@ pub mod capacity;
 pub mod changed;
 pub mod cluster;
 pub mod compare;
+pub mod confirmed;
 pub mod copies;
 pub mod corrupt;
 pub mod data_partition;
@@ -47,6 +48,7 @@ pub mod liveness;
 pub mod local_clients;
 pub mod maintenance;
 pub mod margin;
+pub mod meta_agreement;
 pub mod meta_contents;
 pub mod meta_partition;
 pub mod meta_scrub;
@@ -60,6 +62,7 @@ pub mod pieces;
 pub mod placement;
 pub mod racks;
 pub mod read_only;
+pub mod readdressed;
 pub mod reading;
 pub mod reports;
 pub mod rules;

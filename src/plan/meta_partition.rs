@@ -4,7 +4,7 @@ use super::life::Life;
 pub use super::partition::{
     Assessment, Findings, ReplicaState, forbids_proto_0, leader, life, live_hosts, lost_its_leader,
 };
-use super::partition::{count_assessed, life_of};
+use super::partition::{Partition, count_assessed, life_of};
 use super::read_only::meta_reason;
 use super::reports::{MetaPartitionReports, MetaReplica, Reports};
 use super::usable::{meta_node_over_threshold, meta_node_writable};
@@ -93,7 +93,9 @@ pub fn assess(
                 status = PartitionStatus::READ_ONLY;
             }
         }
-        if is_last && status == PartitionStatus::READ_ONLY && !forbidden {
+        if overrun(cluster.reports, partition).is_some() {
+            PartitionStatus::READ_ONLY
+        } else if is_last && status == PartitionStatus::READ_ONLY && !forbidden {
             PartitionStatus::READ_WRITE
         } else {
             status
@@ -153,39 +155,77 @@ pub fn ranges_after(end: u64, count: u64, step: u64) -> Vec<Range> {
     ranges
 }
 
+/// The highest inode of a partition, if that belongs to the range of the next one.
+pub fn overrun(reports: &Reports, partition: &MetaPartition) -> Option<u64> {
+    // The next partition never gives out the first number of its range.
+    let largest = reports.meta_partition(partition.partition_id)?.max_inode_id();
+    Some(largest).filter(|it| *it > partition.end.saturating_add(1))
+}
+
 // ---- splitting
+//
+// The last partition gives out inodes until its replicas have applied an end. So the end is first proposed, and
+// only once they report it do clients learn of it and of the next partition. A replica refuses an end below its
+// cursor, and a request can arrive late. So a proposal is only ever raised, and never taken back.
 
 /// The last meta partition of a volume gets this `end`, and a new one takes the inodes above it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Split {
     pub partition: PartitionId,
     pub end: u64,
-    /// Refused while the partition has no leader.
-    pub needs_leader: bool,
 }
 
-/// The split of the volume's last meta partition that is due now. None is while writes are
-/// forbidden or the cluster is frozen.
+/// The end that a split of this partition has to have: that of the one in progress, or else `wanted`.
+pub fn end_to_propose(cluster: &Cluster<'_>, partition: &MetaPartition, wanted: u64) -> u64 {
+    let Some(pending) = partition.pending_end() else { return wanted };
+    let reported = cluster.reports.meta_partition(partition.partition_id);
+    let largest = reported.map_or(0, MetaPartitionReports::max_inode_id);
+    // Until the next partition exists, this one must not run out of inodes.
+    let step = cluster.rules.inode_step;
+    if pending.saturating_sub(largest) <= step / 8 { largest.saturating_add(step) } else { pending }
+}
+
+/// Whether the replicas have applied this end, and stayed within it. The leader must have, since it alone knows
+/// the inodes in flight. One that is down learns the end from the log, or is told again when it reports.
+pub fn has_agreed(cluster: &Cluster<'_>, partition: &MetaPartition, end: u64) -> bool {
+    let live = live_hosts(cluster, partition);
+    let has_end = |host: &&str| {
+        let replica = partition.replica(cluster.reports, host).filter(|it| !it.assumed);
+        replica.is_some_and(|it| it.contents.end == end && it.contents.max_inode_id <= end)
+    };
+    leader(cluster, partition).is_some()
+        && Quorum::new(live.len(), partition.hosts.len()).holds()
+        && live.iter().all(has_end)
+}
+
+/// The split of the volume's last meta partition that is due now. None begins while writes are
+/// forbidden, the cluster is frozen, or the partition has no leader.
 pub fn split_due(cluster: &Cluster<'_>, volume: &Volume) -> Option<Split> {
-    if volume.forbidden || cluster.rules.frozen {
+    let last = last_of_volume(cluster.state, volume.id).filter(|it| it.is_open())?;
+    if let Some(end) = last.pending_end() {
+        return Some(Split { partition: last.partition_id, end });
+    }
+    let needs_leader = !mutant!("a split is published before the nodes agree");
+    if volume.forbidden
+        || cluster.rules.frozen
+        || (needs_leader && leader(cluster, &**last).is_none())
+    {
         return None;
     }
-    let last = last_of_volume(cluster.state, volume.id)?;
     let reported = cluster.reports.meta_partition(last.partition_id)?;
     let largest = reported.max_inode_id();
-    let split = |step: u64, needs_leader| Split {
+    let split = |step: u64| Split {
         partition: last.partition_id,
         end: largest.saturating_add(if mutant!("a split leaves no inodes to spare") {
             1
         } else {
             step
         }),
-        needs_leader,
     };
     let seen = assess(cluster, last, volume.forbidden, true);
     let step = cluster.rules.inode_step;
     if seen.wants_split && cluster.rules.auto_create {
-        return Some(split(step, true));
+        return Some(split(step));
     }
     let old = cluster.wall_secs.saturating_sub(volume.create_time) > SPLIT_VOLUME_AGE_SECS_MIN;
     let complete = |p: &Arc<MetaPartition>| {
@@ -200,7 +240,7 @@ pub fn split_due(cluster: &Cluster<'_>, volume: &Volume) -> Option<Split> {
     };
     let writable = cluster.state.meta_partitions_of_volume(volume.id).filter(is_writable).count();
     if writable < WRITABLE_MIN && !cluster.reports.lag.is_behind() {
-        return Some(split(step, false));
+        return Some(split(step));
     }
     let on_full_node = |replica: &ReplicaState| {
         let node = cluster
@@ -219,7 +259,7 @@ pub fn split_due(cluster: &Cluster<'_>, volume: &Volume) -> Option<Split> {
             })
     };
     let ratio = largest.saturating_sub(last.start) as f64 / step.max(1) as f64;
-    (seen.replicas.iter().any(on_full_node) || ratio > FULL_RATIO).then(|| split(step / 4, false))
+    (seen.replicas.iter().any(on_full_node) || ratio > FULL_RATIO).then(|| split(step / 4))
 }
 
 /// Whether the split may be done.
@@ -246,7 +286,7 @@ pub fn split_allowed(cluster: &Cluster<'_>, volume: &Volume, split: Split) -> Re
         return Err(ApiError::internal("volume is forbidden")
             .more("to allow writes again: cfs-master ctl volume set NAME --forbidden false"));
     }
-    new_end_allowed(cluster, last, split.end, split.needs_leader)
+    new_end_allowed(cluster, last, split.end)
 }
 
 /// Whether the last partition of a volume may end at `end`, so that another one follows.
@@ -258,7 +298,6 @@ pub fn new_end_allowed(
     cluster: &Cluster<'_>,
     partition: &MetaPartition,
     end: u64,
-    needs_leader: bool,
 ) -> Result<(), ApiError> {
     let largest = cluster
         .reports
@@ -287,7 +326,9 @@ pub fn new_end_allowed(
             "next meta partition start must be larger than {largest}"
         )));
     }
-    if needs_leader && leader(cluster, partition).is_none() {
+    if leader(cluster, partition).is_none()
+        && !mutant!("a split is published before the nodes agree")
+    {
         return Err(errors::NO_LEADER
             .more(format!("meta partition {} has reported no leader", partition.partition_id)));
     }
@@ -297,6 +338,11 @@ pub fn new_end_allowed(
 /// The last meta partition, if it does not end at [`INODE_MAX`] and has a leader that can be told.
 pub fn last_to_open(cluster: &Cluster<'_>, volume: VolumeId) -> Option<PartitionId> {
     let last = last_of_volume(cluster.state, volume)?;
+    // A record that cannot be read may be the real last one.
+    let prefix = format!("#mp#{volume}#");
+    if cluster.state.unreadable.keys().any(|key| key.starts_with(prefix.as_bytes())) {
+        return None;
+    }
     (!last.is_open() && leader(cluster, &**last).is_some()).then_some(last.partition_id)
 }
 

@@ -2,7 +2,7 @@
 
 use crate::ids::PartitionId;
 use crate::model::record::Extension;
-use crate::model::{MetaPartition, ScrubRun};
+use crate::model::{Divergence, MetaPartition, ScrubRun};
 use crate::state::State;
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
 use serde::{Deserialize, Serialize};
@@ -112,23 +112,27 @@ pub fn counts_differ(answers: &[Loaded]) -> bool {
     answers.iter().any(|it| counts(it) != counts(&answers[0]))
 }
 
-/// How level replicas differ.
-pub fn difference(answers: &[Loaded]) -> Option<String> {
+/// How level replicas differ. It names no host if their counts do.
+pub fn difference(answers: &[Loaded]) -> Option<Divergence> {
     // A leader takes an inode number before it proposes, and keeps it after a failure: former leaders may be
     // ahead. A follower that is behind all others would use a number twice.
     let highest = answers.iter().map(|it| it.max_inode).max()?;
-    let behind =
-        Vec::from_iter(answers.iter().filter(|it| it.max_inode < highest).map(Loaded::raft_status));
-    let differs = counts_differ(answers)
-        || matches!(behind[..], [Some(it)] if answers.len() > 2 && it.state != "StateLeader");
+    let behind = Vec::from_iter(answers.iter().filter(|it| it.max_inode < highest));
+    let follows = |it: &Loaded| it.raft_status().is_some_and(|it| it.state != "StateLeader");
+    let has_equal_counts = !counts_differ(answers);
+    let deviating = match behind[..] {
+        _ if !has_equal_counts => Vec::new(),
+        [one] if answers.len() > 2 && follows(one) => vec![one.addr.clone()],
+        _ => return None,
+    };
     let each = answers.iter().map(|it| {
         format!(
             "{} has {} inodes, {} dentries and cursor {}",
             it.addr, it.inode_count, it.dentry_count, it.max_inode
         )
     });
-    differs
-        .then(|| format!("at index {}, {}", answers[0].apply_id, Vec::from_iter(each).join("; ")))
+    let text = format!("at index {}, {}", answers[0].apply_id, Vec::from_iter(each).join("; "));
+    Some(Divergence { deviating, has_equal_counts, text, ..Divergence::default() })
 }
 
 #[cfg(test)]

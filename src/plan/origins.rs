@@ -99,6 +99,13 @@ impl Origins {
         (self.has_copy && hosts.len() <= copies.max(1) + 1) || self.has_unknown_past
     }
 
+    /// One of the two hosts may be an uncompared copy of the other, or of the same source.
+    pub fn may_be_related(&self, hosts: [&String; 2]) -> bool {
+        self.has_copy
+            && (!self.knows_all_moves || hosts.into_iter().any(|it| self.is_copy(it)))
+            && !mutant!("a copy is a witness of its source")
+    }
+
     /// The host has computed its CRC of the extent from what an older replica gave it.
     pub fn has_derived_crc(&self, host: &String, files: &Files) -> bool {
         let modified = files.values().map(|it| it.modified).max();

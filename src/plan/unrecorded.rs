@@ -6,6 +6,7 @@
 
 use super::cluster::Cluster;
 use super::partition::{Partition, leader, members};
+use super::readdressed::is_blank;
 use super::strays::{Stray, live_strays, strays, strays_on};
 use crate::ids::{NodeId, PartitionId};
 use crate::limits::{IDS_LEFT_OUT, META_IDS_STAGGERED, NODE_LOADS_WITHIN, ids_since_backup_max};
@@ -55,7 +56,7 @@ pub fn ids_in_doubt(
 }
 
 /// A record says that the replica on this node is to go, or is still being made.
-fn is_accounted_for(state: &State, of: PartitionKey, addr: &str) -> bool {
+pub(crate) fn is_accounted_for(state: &State, of: PartitionKey, addr: &str) -> bool {
     let is_discarded = of.0 == PartitionKind::Data
         && state.data_partitions.get(&of.1).is_some_and(|it| it.is_discard);
     state.tombstones.get(&of).is_some_and(|it| it.hosts.iter().any(|host| host == addr))
@@ -216,7 +217,7 @@ pub(crate) fn may_have_other_id(
 /// Whether other data nodes may be told the id of this one. They remove every raft member by force
 /// whose id differs from what they are told.
 pub fn is_id_certain(cluster: &Cluster<'_>, id: NodeId, addr: &str) -> bool {
-    is_surveyed(cluster.state, addr)
+    (is_surveyed(cluster.state, addr) && !is_blank(cluster.state))
         || (cluster.data_node(addr).heard_at.is_some()
             && own_id(cluster, PartitionKind::Data, addr).is_none_or(|own| own == id))
 }

@@ -6,6 +6,8 @@ use crate::cluster::Cluster;
 use crate::limits::{GIB, deletion_count_interval};
 use crate::model::{DataPartition, MediaType, PartitionStatus, StorageClass, Volume, VolumeType};
 use crate::mutants::mutant;
+use crate::partition::{Partition, live_hosts};
+use crate::wire::reply::ApiError;
 use crate::wire::report::StatOfStorageClass;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -112,6 +114,35 @@ pub fn used_bytes(cluster: &Cluster<'_>, volume: &Volume) -> u64 {
     sum_meta(cluster, volume, MetaPartitionReports::size)
 }
 
+/// The partitions that [`used_bytes`] counts as empty only because no replica has reported to this leader.
+pub fn unreported_partitions(cluster: &Cluster<'_>, volume: &Volume) -> usize {
+    fn is_unreported<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> bool {
+        let reported = partition.reported(cluster.reports);
+        reported.is_none_or(|it| it.created_at.is_none() && it.replicas.iter().all(|it| it.assumed))
+    }
+    let state = cluster.state;
+    if volume.vol_type == VolumeType::HOT {
+        let all = state.data_partitions_of_volume(volume.id);
+        return all.filter(|it| !it.is_discard && is_unreported(cluster, &***it)).count();
+    }
+    state.meta_partitions_of_volume(volume.id).filter(|it| is_unreported(cluster, &***it)).count()
+}
+
+/// [`used_bytes`] for a decision.
+///
+/// # Errors
+/// Some partitions have not reported.
+pub fn known_use(cluster: &Cluster<'_>, volume: &Volume) -> Result<u64, ApiError> {
+    match unreported_partitions(cluster, volume) {
+        0 => Ok(used_bytes(cluster, volume)),
+        count => Err(ApiError::internal(format!(
+            "the used space of volume {} is unknown: {count} partitions have not reported",
+            volume.name
+        ))
+        .more("retry when their nodes are up")),
+    }
+}
+
 pub fn inode_count(cluster: &Cluster<'_>, volume: &Volume) -> u64 {
     sum_meta(cluster, volume, MetaPartitionReports::inode_count)
 }
@@ -202,6 +233,15 @@ pub fn is_writable_soon(cluster: &Cluster<'_>, partition: &DataPartition, facts:
     !partition.is_discard && (seen.status == PartitionStatus::READ_WRITE || is_between_leaders())
 }
 
+/// All hosts report the new partition, and cannot elect a leader. Another one would fare no better.
+pub fn has_never_had_leader(cluster: &Cluster<'_>, partition: &DataPartition) -> bool {
+    let reported = partition.reported(cluster.reports);
+    reported.is_some_and(|it| it.created_at.is_some() && it.leader_at().is_none())
+        && live_hosts(cluster, partition).len() == partition.hosts.len()
+        && !partition.is_discard
+        && !mutant!("partitions without a leader are replaced for ever")
+}
+
 // ---- automatic creation
 
 /// Data partitions to create for a volume now, by medium. `last`: the last time in this term.
@@ -257,7 +297,8 @@ fn missing_writable(cluster: &Cluster<'_>, volume: &Volume, media: MediaType) ->
     let (facts, legacy) = (Facts::of(cluster, volume), cluster.rules.legacy_media_type);
     let all = cluster.state.data_partitions_of_volume(volume.id).rev();
     let writable = all.filter(|p| {
-        p.effective_media_type(legacy) == media && is_writable_soon(cluster, p, &facts)
+        p.effective_media_type(legacy) == media
+            && (is_writable_soon(cluster, p, &facts) || has_never_had_leader(cluster, p))
     });
     let writable = writable.take(enough).count();
     // Outdated reports justify no reserve of partitions.

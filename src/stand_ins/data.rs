@@ -2,8 +2,8 @@
 
 use super::deletions::{BEYOND_END, is_beyond_end};
 use super::extent::{Extent, FILE_BYTES_MAX, is_tiny};
-use super::fleet::{Kind, State};
-use super::replica::{Entry, FIRST_EXTENT, LISTED_AFTER, SECOND};
+use super::fleet::{Breach, Kind, State};
+use super::replica::{Entry, LISTED_AFTER, SECOND};
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::request::Extent as Listed;
@@ -220,25 +220,16 @@ fn append(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies 
     let (header, hosts) = (&packet.header, hosts(addr, packet));
     let pid = header.partition_id.0;
     let (mut id, mut offset) = (header.extent_id, header.extent_offset as u64);
-    let last_created = state.groups.get(&pid).map_or(0, |it| it.last_extent);
     let (replica, _) = state.replica(addr, pid).ok_or(NO_PARTITION)?;
     let creates = header.opcode == Opcode::CREATE_EXTENT;
     // The first host chooses the place.
     if header.remaining_followers > 0 && creates {
-        id = replica
-            .extents
-            .keys()
-            .chain(replica.deleted.range(..=last_created.max(FIRST_EXTENT)))
-            .map(|id| id + 1)
-            .fold(FIRST_EXTENT, u64::max);
+        id = replica.next_number();
     } else if header.remaining_followers > 0 && header.extent_type & 1 == 0 {
         (id, offset) = (1, replica.extents.get(&1).map_or(0, |extent| extent.size));
     }
     match creates {
-        true => {
-            state.create_extent(&hosts, pid, id)?;
-            state.group(pid).last_extent = last_created.max(id);
-        }
+        true => state.create_extent(&hosts, pid, id)?,
         false => state.append(&hosts, pid, id, offset, &packet.data)?,
     }
     let mut reply = packet.reply(ResultCode::OK, Bytes::new());
@@ -352,6 +343,11 @@ impl State {
         for host in hosts {
             let extent = self.replica(host, pid).and_then(|(replica, _)| replica.extent(id));
             extent.ok_or(NO_EXTENT)?.append(id, offset, data, now);
+        }
+        if !is_tiny(id) && self.group(pid).numbers.remove(&id) {
+            let what =
+                format!("a file of partition {pid} gets the number of the deleted extent {id}");
+            self.breaches.push(Breach { node: hosts[0].clone(), what });
         }
         self.group(pid).acknowledged.entry(id).or_default().append(id, offset, data, now);
         Ok(())

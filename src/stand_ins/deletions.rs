@@ -52,12 +52,14 @@ impl State {
             }
             delete(&mut replica.extents, place);
             replica.deleted.extend((!is_tiny(place.0)).then_some(place.0));
+            replica.last_deleted = replica.last_deleted.max(place.0);
             reached += 1;
         }
         let outcome = outcome.and(refusal);
         if is_batch && reached > 0 {
             let retry_at = self.now + RETRY_EVERY;
             let group = self.group(pid);
+            group.numbers.insert(place.0);
             delete(&mut group.acknowledged, place);
             group.unfinished.retain(|(other, _)| *other != place);
             group.unfinished.extend(outcome.is_err().then_some((place, retry_at)));

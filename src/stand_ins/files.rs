@@ -1,6 +1,6 @@
 //! What clients do on meta nodes: they take inode numbers, and fill a directory that has limits.
 
-use super::fleet::{Fleet, Kind, State};
+use super::fleet::Fleet;
 use crate::go::List;
 use crate::wire::report::{QuotaReportInfo, QuotaUsedInfo, UidReportSpaceInfo};
 use serde_json::Value;
@@ -21,7 +21,9 @@ const INODES_A_SECOND: u64 = 1_000;
 pub(super) struct Files {
     are_made: bool,
     /// The last inode number of each partition in which files are made.
-    cursors: BTreeMap<u64, u64>,
+    pub cursors: BTreeMap<u64, u64>,
+    /// The dentries and uploads of each partition that clients were told of.
+    pub acknowledged: BTreeMap<u64, (u64, u64)>,
     /// Bytes in each partition of [`LIMITED_VOLUME`], and the id of its quota.
     bytes: u64,
     quota: Option<u32>,
@@ -78,14 +80,6 @@ impl Files {
     }
 }
 
-impl State {
-    /// The end of a meta partition's range as its raft leader knows it.
-    fn end_at_the_leader(&self, pid: u64) -> Option<u64> {
-        let mut nodes = self.nodes.iter().filter(|node| node.view.kind == Kind::Meta);
-        nodes.find(|node| self.is_leader(node, pid)).map(|node| node.view.parts[&pid].end)
-    }
-}
-
 impl Fleet {
     /// From now on clients make files in some of the new meta partitions.
     pub fn let_files_be_made(&self) {
@@ -97,7 +91,7 @@ impl Fleet {
         let mut state = self.lock();
         let mut cursors = state.files.cursors.clone();
         for (pid, cursor) in &mut cursors {
-            let room = state.end_at_the_leader(*pid).map_or(0, |end| end.saturating_sub(*cursor));
+            let room = state.meta_leader(*pid).map_or(0, |it| it.end.saturating_sub(*cursor));
             *cursor += room.min(INODES_A_SECOND);
         }
         state.files.cursors.clone_from(&cursors);

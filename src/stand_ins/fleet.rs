@@ -55,6 +55,11 @@ pub struct Part {
     pub start: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub end: u64,
+    /// Meta partitions: its dentries, and its open S3 uploads.
+    #[serde(skip_serializing_if = "is_default")]
+    pub names: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub uploads: u64,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -220,6 +225,10 @@ pub(super) struct Node {
     pub loads_for: Option<Duration>,
     /// Replicas on its disks that its process has not opened.
     pub unloaded: BTreeSet<u64>,
+    /// Where its disks are mounted.
+    pub mounts: [&'static str; 2],
+    /// The volumes whose reads and writes a data node refuses.
+    pub forbidden: Vec<String>,
     /// See [`Fleet::lose_disk`].
     pub(super) lost_disk: Option<String>,
     /// See [`Fleet::copy_slowly`].
@@ -247,6 +256,8 @@ pub(super) struct State {
     pub weights: Option<(u64, u64)>,
     /// See [`Fleet::spoil_copies`].
     pub spoils_copies: bool,
+    /// See [`Fleet::block_raft`].
+    pub is_raft_blocked: bool,
     /// The leaders that partitions were told to have.
     pub leaders: BTreeMap<(Kind, u64), u64>,
     /// Faults for the next operations on any node.
@@ -804,6 +815,8 @@ impl Node {
             upgraded: None,
             loads_for: None,
             unloaded: BTreeSet::new(),
+            mounts: super::report::DISKS,
+            forbidden: Vec::new(),
             lost_disk: None,
             page_takes: None,
             release: Release::default(),

@@ -42,6 +42,9 @@ impl State {
     /// A partition's leader is its live member with the lowest id unless told otherwise; none
     /// without a majority.
     pub fn leader(&self, kind: Kind, pid: u64, members: &[Peer]) -> Option<u64> {
+        if self.is_raft_blocked && kind == Kind::Data {
+            return None;
+        }
         let (told, mut live) = (self.leaders.get(&(kind, pid)), 0);
         let first = self.live(kind, pid, members).inspect(|_| live += 1);
         first.min_by_key(|id| (Some(id) != told, *id)).filter(|_| live * 2 > members.len())

@@ -107,6 +107,12 @@ pub(super) fn handle(
             if kind == Kind::Meta && !state.is_late && !is_old {
                 state.files.obey(addr, request);
             }
+            // A data node takes an empty list for no change.
+            let forbidden: Vec<String> =
+                Vec::deserialize(&request["ForbiddenVols"]).unwrap_or_default();
+            if let Some(node) = state.node(addr).filter(|_| !forbidden.is_empty()) {
+                node.forbidden = forbidden;
+            }
             post(Post::Heartbeat)
         }
         Opcode::CREATE_DATA_PARTITION => {
@@ -152,7 +158,9 @@ pub(super) fn handle(
         Opcode::UPDATE_META_PARTITION => {
             let end = number("End").unwrap_or_default();
             let held = state.node(addr).and_then(|node| node.view.parts.get(&pid));
-            if let Some(group) = held.map(|part| part.peers.clone()) {
+            let group = held.map(|part| part.peers.clone());
+            // The refusal is not reported.
+            if let Some(group) = group.filter(|_| state.files.cursor(pid) <= Some(end)) {
                 state.each(kind, pid, &group, |part| part.end = end);
             }
             let response = json!({"PartitionID": pid, "VolName": text("VolName"), "End": end, "Status": 1, "Result": ""});
@@ -190,10 +198,22 @@ pub(super) fn handle(
         }
         Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER | Opcode::REMOVE_META_PARTITION_RAFT_MEMBER => {
             let by_force = request["Force"].as_bool().unwrap_or_default();
+            let is_automatic = request["AutoRemove"] == true;
+            let is_strict =
+                kind == Kind::Meta && state.node(addr).is_some_and(|it| it.upgraded.is_some());
             match peer(&request["RemovePeer"]) {
                 Some(remove)
+                    if is_strict
+                        && !by_force
+                        && !is_automatic
+                        && !state.knows(addr, pid, &remove) =>
+                {
+                    refuse(format!("remove peer {} not exist in leader view", remove.id))
+                }
+                Some(remove)
                     if !by_force
-                        && request["AutoRemove"] == true
+                        && is_automatic
+                        && kind == Kind::Data
                         && !state.knows(addr, pid, &remove) =>
                 {
                     answer(
@@ -277,9 +297,11 @@ pub(super) fn handle(
             // The index and counts of a snapshot are published before it is stored.
             let is_storing =
                 state.node(addr).is_some_and(|node| node.view.parts[&pid].is_recovering);
-            let stored = u64::from(!is_storing);
+            let index = state.meta_index(pid);
+            let stored = if is_storing { 0 } else { index };
+            let names = state.node(addr).map_or(0, |node| node.view.parts[&pid].names);
             let mut loaded = json!({
-                "PartitionID": pid, "DoCompare": true, "ApplyID": 1, "CommittedID": stored, "MaxInode": 1, "DentryCount": 0, "InodeCount": 1,
+                "PartitionID": pid, "DoCompare": true, "ApplyID": index, "CommittedID": stored, "MaxInode": 1, "DentryCount": names, "InodeCount": 1 + names,
                 "Addr": addr, "RaftInfo": {"RaftStatus": {"Applied": stored, "RestoringSnapshot": is_storing}},
             });
             if let Some(loaded) = loaded.as_object_mut().filter(|_| state.is_old(addr)) {
@@ -287,6 +309,11 @@ pub(super) fn handle(
             }
             ok(loaded.to_string())
         }
+        Opcode::LIST_MULTIPARTS => match state.meta_leader(pid).map(|it| it.uploads) {
+            Some(0) => ok(r#"{"mps":null}"#),
+            Some(_) => ok(r#"{"mps":[{}]}"#),
+            None => refuse("no leader".into()),
+        },
         // Every volume is an empty directory.
         Opcode::META_READ_DIR_LIMIT => ok(r#"{"children":null}"#),
         Opcode::META_BATCH_SET_INODE_QUOTA | Opcode::META_BATCH_DELETE_INODE_QUOTA => {

@@ -96,7 +96,7 @@ impl Fleet {
             Opcode::LC_NODE_HEARTBEAT => {
                 json!({"Status": 1, "LcTaskCountLimit": 2, "LcScanningTasks": {}, "SnapshotScanningTasks": {}})
             }
-            Opcode::FLASH_NODE_HEARTBEAT => {
+            Opcode::FLASH_NODE_HEARTBEAT_OF_ALL_RELEASES => {
                 json!({"Status": 1, "ZoneName": "default", "Stat": [], "FlashNodeTaskCountLimit": 2, "ManualScanningTasks": {}})
             }
             Opcode::LC_NODE_SCAN => with(ended, "Rule", &job["Rule"]),

@@ -178,6 +178,28 @@ impl Fleet {
         Ok(())
     }
 
+    /// A node that is down starts once with another address, and is stopped as soon as it has read its disks.
+    /// False: the masters have not responded.
+    pub async fn start_once_as(&self, env: &Env, addr: &str, other: &str) -> bool {
+        let Some((kind, zone, media)) =
+            self.lock().node(addr).map(|node| (node.view.kind, node.view.zone.clone(), node.media))
+        else {
+            return false;
+        };
+        if self.get(env, addr, &registration(kind, other, &zone, media)).await.is_err() {
+            return false;
+        }
+        let Ok(own) = self.own(env, other, kind).await else { return false };
+        let held = self.held(addr);
+        match kind {
+            Kind::Meta => self.set_aside(addr, kind, &held, None, &own),
+            Kind::Data => BTreeSet::from_iter(held.values())
+                .into_iter()
+                .for_each(|disk| self.set_aside(addr, kind, &held, Some(disk), &own)),
+        }
+        true
+    }
+
     /// The masters' record of the node.
     async fn own(&self, env: &Env, addr: &str, kind: Kind) -> Result<Value, Failure> {
         let path = if kind == Kind::Data { "/dataNode/get" } else { "/metaNode/get" };
@@ -233,7 +255,9 @@ impl Fleet {
             self.announce_deletion(addr, kind, pid, false);
             let mut state = self.lock();
             state.set_aside.insert((addr.to_owned(), pid));
-            state.delete_replica(addr, pid, Some(super::backups::SET_ASIDE.into()));
+            // One on another path becomes a backup, which the node's timer deletes.
+            let backup = disk.filter(|_| listed.contains(&pid)).cloned();
+            state.delete_replica(addr, pid, backup.or(Some(super::backups::SET_ASIDE.into())));
         }
     }
 

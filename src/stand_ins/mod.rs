@@ -21,6 +21,7 @@ mod helpers;
 pub mod http;
 mod life;
 mod masters;
+mod namespace;
 mod old;
 pub mod packets;
 mod parts;
@@ -43,6 +44,7 @@ pub use fleet::{
 pub use handle::response_path;
 pub use helpers::Helper;
 pub use life::registration;
+pub use sites::MOUNTS;
 pub use writes::{Damage, Write};
 pub use {
     harm::{Cause, Harm},

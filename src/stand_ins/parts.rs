@@ -3,7 +3,6 @@
 use super::backups::Former;
 use super::fleet::{Breach, Kind, Part, State};
 use super::replica::{Entry, SECOND};
-use super::report::DISKS;
 use crate::wire::peer::Peer;
 
 const SPACE_MEASURED_EVERY: i64 = 5 * SECOND;
@@ -47,15 +46,16 @@ impl State {
     }
 
     fn disk_for(&mut self, addr: &str, pid: u64, avoided: &[String]) -> Option<&'static str> {
+        let mounts = self.node(addr)?.mounts;
         if !self.varies && self.node(addr)?.capacity.is_none() {
-            return Some(DISKS[0]);
+            return Some(mounts[0]);
         }
         let one_in = if self.varies { 4 } else { 2 };
-        let in_turn = DISKS
+        let in_turn = mounts
             .into_iter()
             .cycle()
             .skip(usize::from(pid.is_multiple_of(one_in)))
-            .take(DISKS.len());
+            .take(mounts.len());
         in_turn.into_iter().find(|disk| !avoided.iter().any(|it| it == disk))
     }
 
@@ -71,7 +71,11 @@ impl State {
             self.files.begin(pid, part.start, part.end);
         }
         let is_recovering = self.repairs && self.moved.contains(&(Kind::Meta, pid));
-        self.keep(addr, pid, Part { is_recovering, peers: members.unwrap_or(part.peers), ..part });
+        // It gets a snapshot of the leader, whatever the others have.
+        let source = self.meta_leader(pid).filter(|_| members.is_some());
+        let (names, uploads) = source.map_or((0, 0), |it| (it.names, it.uploads));
+        let peers = members.unwrap_or(part.peers);
+        self.keep(addr, pid, Part { is_recovering, peers, names, uploads, ..part });
     }
 
     /// The members of the raft group that has this node already.

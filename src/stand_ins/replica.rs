@@ -64,8 +64,8 @@ pub struct Group {
     at_first: Extents,
     /// All that clients were told is written.
     pub acknowledged: Extents,
-    /// The highest number that a client has taken for a file. None is used twice.
-    pub last_extent: u64,
+    /// The numbers of the extents that meta nodes have deleted. They may do so again.
+    pub numbers: BTreeSet<u64>,
     /// Deletions that reached only some hosts: extent, offset and length, and when a meta node retries.
     pub unfinished: Vec<((u64, u64, u64), i64)>,
     /// Counts the writes of clients, and the new replicas.
@@ -83,6 +83,8 @@ pub struct Replica {
     /// Every access ends in an I/O error.
     pub fails_since: Option<i64>,
     pub extents: Extents,
+    /// The highest number of an extent that it has deleted.
+    pub last_deleted: u64,
     /// Index of the last entry that it has passed, and of the last one that counts as applied.
     passed: u64,
     pub applied: u64,
@@ -120,6 +122,14 @@ pub struct Replica {
     pub is_restored: bool,
     /// Bytes that it has fetched on a master's order. The first host's own repair can overtake one.
     pub copied: u64,
+}
+
+impl Replica {
+    /// The number that it would give a new extent as first host.
+    pub fn next_number(&self) -> u64 {
+        let taken = self.extents.keys().chain([&self.last_deleted]);
+        taken.map(|id| id + 1).fold(FIRST_EXTENT, u64::max)
+    }
 }
 
 impl Group {

@@ -137,7 +137,7 @@ impl State {
     pub(super) fn disks(&self, node: &Node) -> [DiskStat; 2] {
         let total = self.space(node).0 / 2;
         [0, 1].map(|n| {
-            let path = DISKS[n];
+            let path = node.mounts[n];
             let here =
                 node.view.parts.iter().filter(|(_, it)| node.capacity.is_some() && it.disk == path);
             let used = here.map(|(pid, _)| self.usage(*pid).0).sum::<u64>() + node.occupied[n];
@@ -181,7 +181,7 @@ fn data(state: &State, node: &Node) -> Value {
         "Total": total, "Used": used, "Available": total - used, "TotalPartitionSize": count * 120 * GIB,
         "RemainingCapacity": total - used, "CreatedPartitionCnt": count, "MaxCapacity": total, "StartTime": node.started,
         "ZoneName": node.view.zone, "Status": 1, "Result": "",
-        "AllDisks": DISKS, "DiskStats": state.disks_after_reservations(node), "BadDisks": node.bad_disks.iter().map(|bad| &bad["DiskPath"]).collect::<Vec<_>>(),
+        "AllDisks": node.mounts, "DiskStats": state.disks_after_reservations(node), "BadDisks": node.bad_disks.iter().map(|bad| &bad["DiskPath"]).collect::<Vec<_>>(),
         "BadDiskStats": node.bad_disks, "LostDisks": null, "cpuUtil": 1.0, "ioUtil": {"/disk1": 0.0, "/disk2": 0.0},
         "BackupDataPartitions": node.backups(), "DiskOpLog": null, "DpOpLog": null, "ReceivedForbidWriteOpOfProtoVer0": false,
     })
@@ -247,7 +247,8 @@ fn meta_partition(state: &State, node: &Node, (pid, part): (&u64, &Part)) -> Met
         max_inode_id: cursor.unwrap_or(part.start.max(1)),
         is_leader: leads(state, node, *pid, part),
         vol_name: part.vol.clone(),
-        inode_cnt: 1,
+        inode_cnt: 1 + part.names,
+        dentry_cnt: part.names,
         uid_info,
         quota_report_infos,
         local_peers: if node.is_old() { Vec::new() } else { part.peers.clone() }.into(),

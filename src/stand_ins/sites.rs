@@ -6,7 +6,34 @@ use crate::wire::report::DiskStat;
 
 type Epoch = (i64, u64, Option<u64>, [u64; 2]);
 
+/// Paths at which the two disks of a data node can be mounted.
+pub const MOUNTS: [[&str; 2]; 4] =
+    [["/disk1", "/disk2"], ["/disk2", "/disk1"], ["/disk1/", "/disk2/"], ["/mnt/a", "/mnt/b"]];
+
 impl Fleet {
+    /// Mounts the disks of a data node that is down at these paths.
+    pub fn remount(&self, addr: &str, mounts: [&'static str; 2]) {
+        let mut state = self.lock();
+        let Some(node) = state.node(addr) else { return };
+        let before = std::mem::replace(&mut node.mounts, mounts);
+        let backups = node.former.values_mut().filter_map(|it| it.backup_on.as_mut());
+        for path in node.view.parts.values_mut().map(|it| &mut it.disk).chain(backups) {
+            if let Some(at) = before.iter().position(|it| it == path) {
+                mounts[at].clone_into(path);
+            }
+        }
+    }
+
+    /// The data node refuses reads and writes of the volume.
+    pub fn forbids(&self, addr: &str, volume: &str) -> bool {
+        self.lock().node(addr).is_some_and(|node| node.forbidden.iter().any(|it| it == volume))
+    }
+
+    /// A firewall lets no data partition elect a leader.
+    pub fn block_raft(&self, is_blocked: bool) {
+        self.lock().is_raft_blocked = is_blocked;
+    }
+
     /// Gives a node that has not started yet another address.
     pub fn relocate(&self, addr: &str, to: &str) {
         self.lock().node(addr).into_iter().for_each(|node| to.clone_into(&mut node.view.addr));

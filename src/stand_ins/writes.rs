@@ -122,9 +122,8 @@ impl Fleet {
             }
             Write::Append if count >= EXTENTS_MAX => false,
             Write::Append => {
-                let group = state.group(pid);
-                group.last_extent = group.last_extent.max(last) + 1;
-                let id = group.last_extent;
+                let first = hosts.first().and_then(|host| state.replica(host, pid));
+                let Some(id) = first.map(|(it, _)| it.next_number()) else { return false };
                 state.create_extent(hosts, pid, id).is_ok()
                     && state.append(hosts, pid, id, 0, &data).is_ok()
             }

@@ -10,6 +10,7 @@ use crate::model::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{DataPartition, MetaPartition, PartitionStatus, Volume, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::confirmed::has_current_hosts;
 use crate::plan::copies::{hosts_in_view, is_withheld};
 use crate::plan::steering::Detour;
 use crate::plan::volume::{Facts, class_stats};
@@ -96,7 +97,7 @@ pub fn data_partitions(cluster: &Cluster<'_>, volume: &Volume) -> Option<DataPar
     let detour = Detour::of(cluster, volume, &facts);
     let views: Vec<_> =
         of_volume.filter_map(|p| data_partition_view(cluster, p, &facts, &detour)).collect();
-    if views.is_empty() && volume.vol_type == VolumeType::HOT {
+    if views.is_empty() && volume.vol_type == VolumeType::HOT && cluster.state.restored.is_none() {
         return None;
     }
     Some(DataPartitionsView {
@@ -123,14 +124,14 @@ pub(super) fn without_partitions(
     }
 }
 
-/// A partition without hosts is not shown.
+/// A partition without hosts, or with doubtful ones, is not shown. A client then keeps what it knows.
 pub(super) fn data_partition_view(
     cluster: &Cluster<'_>,
     p: &DataPartition,
     facts: &Facts,
     detour: &Detour<'_>,
 ) -> Option<DataPartitionResponse> {
-    if p.hosts.is_empty() {
+    if p.hosts.is_empty() || !has_current_hosts(cluster, p) {
         return None;
     }
     let mut seen = data_partition::assess(cluster, p, facts);

@@ -6,9 +6,10 @@
 
 use crate::ids::PartitionId;
 use crate::model::key::Key;
-use crate::model::{DataPartition, PartitionKind};
+use crate::model::{DataNode, DataPartition, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::readdressed::may_bring;
 use crate::plan::strays::strays_on;
 use crate::plan::unrecorded::{
     has_moved_away, ids_in_doubt, is_surveyed, is_unrecorded, was_restored,
@@ -53,8 +54,8 @@ pub fn meta_partitions(state: &State, addr: &str) -> Vec<u64> {
     ids.into_iter().map(|id| id.0).collect()
 }
 
-/// Adds what the node may hold without a record: what it has reported, and until it is surveyed after
-/// a restore, all that lost masters may have put there.
+/// Adds what the node may hold without a record: what it has reported, what it may have had under another
+/// address, and until it is surveyed after a restore, all that lost masters may have put there.
 pub fn and_unknown(
     cluster: &Cluster<'_>,
     kind: PartitionKind,
@@ -64,6 +65,9 @@ pub fn and_unknown(
     let state = cluster.state;
     let reported = strays_on(cluster, kind, addr).filter(|it| is_unrecorded(cluster, it));
     held.extend(reported.map(|it| it.of.1.0));
+    if !mutant!("a node is known by its address") {
+        held.extend(may_bring(cluster, kind, addr).into_iter().map(|id| id.0));
+    }
     // A meta node never reports a replica whose volume has no record: it cannot load it.
     let may_hide = kind == PartitionKind::Meta && was_restored(state);
     if (may_hide || !is_surveyed(state, addr)) && !mutant!("a restored list has the records alone")
@@ -84,12 +88,19 @@ pub fn and_unknown(
 }
 
 /// The disks of those data partitions. A node sets aside a replica that is missing here or has
-/// another disk, but compares nothing with an empty list. So it is empty while any disk is unknown.
+/// another path, but compares nothing with an empty list.
+///
+/// Paths change with mounts, so the list is empty unless a failed disk may bring back a second copy of
+/// a replica, which would displace the first. It is also empty while any disk is unknown.
 pub fn disks<'a>(
     record_of: impl Fn(PartitionId) -> Option<&'a DataPartition>,
-    addr: &str,
+    node: &DataNode,
     partitions: &[u64],
 ) -> Vec<PartitionOnDisk<'a>> {
+    if node.failed_disks.is_empty() && !mutant!("a node compares its mount paths") {
+        return Vec::new();
+    }
+    let addr = &node.addr;
     let on_disk = |id: &u64| {
         let record = record_of(PartitionId(*id))?;
         let disk = match record.disk_on(addr).filter(|disk| !disk.is_empty()) {
@@ -172,6 +183,17 @@ mod tests {
         }
     }
 
+    fn with_failed_disk() -> DataNode {
+        DataNode { addr: NODE.into(), failed_disks: vec!["/disk3".into()], ..DataNode::default() }
+    }
+
+    #[test]
+    fn a_node_without_a_failed_disk_compares_no_paths() {
+        let state = State::from_pairs(vec![pair(&partition(7, "/disk1"))]).unwrap();
+        let node = DataNode { failed_disks: Vec::new(), ..with_failed_disk() };
+        assert_eq!(disks(records(&state, NODE), &node, &[7]), []);
+    }
+
     /// What the node is told: ids and the number of disks. A discard of 6 is being taken back.
     fn told(more: &[Pair]) -> (Vec<u64>, usize) {
         let mut pairs = vec![pair(&partition(7, "/disk1")), pair(&partition(8, "/disk2"))];
@@ -179,7 +201,7 @@ mod tests {
         pairs.sort();
         let state = State::from_pairs(pairs).unwrap();
         let ids = data_partitions(&state, NODE, |id| id == PartitionId(6));
-        let disks = disks(records(&state, NODE), NODE, &ids).len();
+        let disks = disks(records(&state, NODE), &with_failed_disk(), &ids).len();
         (ids, disks)
     }
 
@@ -210,7 +232,7 @@ mod tests {
         // Before the backup, behind it, and behind an earlier and a later restore.
         let all = told(&world);
         assert!([1, 7, 100_008, 1_000_001, 1_100_008, 2_000_001].iter().all(|id| all.contains(id)));
-        assert_eq!(disks(records(&world.state, NODE), NODE, &all), []);
+        assert_eq!(disks(records(&world.state, NODE), &with_failed_disk(), &all), []);
         world.delete(&Restored::default());
         world.put(Survey::default());
         assert_eq!(told(&world), all, "the node has not been surveyed");

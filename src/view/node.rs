@@ -319,8 +319,7 @@ impl<'a> DataNodeInfo<'a> {
             raft_replica_port: node.replica_port.clone(),
             to_be_offline: node.to_be_offline,
             data_partition_reports: ReplicaReport::by(cluster, &node.addr, &record_of),
-            persistence_data_partitions_with_disk_path: held::disks(&record_of, &node.addr, &held)
-                .into(),
+            persistence_data_partitions_with_disk_path: held::disks(&record_of, node, &held).into(),
             persistence_data_partitions: held.into(),
             all_disks: node.all_disks.clone(),
             bad_disks: node.bad_disks.clone(),

@@ -234,10 +234,17 @@ impl Opcode {
         matches!(self, Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT)
     }
 
+    /// The heartbeat of flash nodes. v3.5.3 has renumbered it to [`Self::FLASH_NODE_HEARTBEAT`] but accepts both,
+    /// and the other releases know only this one.
+    pub const FLASH_NODE_HEARTBEAT_OF_ALL_RELEASES: Self = Self(0xDA);
+
     /// A heartbeat to any kind of node: first in a round of tasks.
     pub const fn is_heartbeat(self) -> bool {
         self.is_storage_heartbeat()
-            || matches!(self, Opcode::LC_NODE_HEARTBEAT | Opcode::FLASH_NODE_HEARTBEAT)
+            || matches!(
+                self,
+                Opcode::LC_NODE_HEARTBEAT | Opcode::FLASH_NODE_HEARTBEAT_OF_ALL_RELEASES
+            )
     }
 
     /// Sent before the others in a round of tasks.
@@ -257,6 +264,7 @@ impl Opcode {
         matches!(
             self,
             Opcode::LOAD_META_PARTITION
+                | Opcode::LIST_MULTIPARTS
                 | Opcode::GET_APPLIED_ID
                 | Opcode::GET_ALL_WATERMARKS
                 | Opcode::GET_PARTITION_SIZE

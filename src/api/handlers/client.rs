@@ -9,6 +9,7 @@ use crate::api::params::{Params, parse};
 use crate::api::reply::{ACCEPT_ENCODING, Reply};
 use crate::api::request::Ctx;
 use crate::api::route::*;
+use crate::master::mounts;
 use crate::model::VolumeType;
 use crate::plan::local_clients::{self, LastSeen};
 use crate::view::volume::VolStatInfo;
@@ -130,6 +131,9 @@ pub async fn volume_stat(ctx: Ctx) -> Result<Reply, ApiError> {
     let now = ctx.master.env.wall().secs();
     ctx.master.clients.saw(client_text(&ctx, &p, name), now);
     note_mount(&ctx, name, p.names("clientVer")).await;
+    if is_mount(&ctx, &p) {
+        mounts::note(&ctx.master, &record).await;
+    }
     if record.vol_type == VolumeType::COLD && version != 1 {
         return Err(ApiError::param("ec-vol is supported by LF client only")
             .more("clients that can read from the blobstore must send version=1"));
@@ -138,6 +142,12 @@ pub async fn volume_stat(ctx: Ctx) -> Result<Reply, ApiError> {
         let record = volume::named(&ctx, name)?;
         Ok(Reply::ok(&look(&ctx, |cluster| VolStatInfo::of(cluster, &record, by_meta))))
     })
+}
+
+/// The caller can keep files open. Nodes and tools name their role; old clients name none.
+fn is_mount(ctx: &Ctx, p: &Params) -> bool {
+    ctx.header("user-agent").starts_with("cubefs-sdk")
+        && !matches!(p.get("role"), "Server" | "cfs-cli" | "CLI" | "FSCK")
 }
 
 /// Remembers the release of a client, and whether it runs beside a data node. Those from v3.5.0 on send `clientVer`.

@@ -5,6 +5,7 @@ use crate::api::handlers::named::{self, Among};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
+use crate::master::marking::deletes_at_once;
 use crate::model::User;
 use crate::plan::moves::drain::meta::COUNT_DEFAULT;
 use crate::plan::volume::{inode_count, used_bytes};
@@ -30,7 +31,7 @@ pub async fn deletion(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     let named = ["volume", "user", "node", "master"].map(|kind| p.optional(kind));
     let view = match named {
-        [Some(name), None, None, None] => of_volume(&ctx, name)?,
+        [Some(name), None, None, None] => of_volume(&ctx, name).await?,
         [None, Some(id), None, None] => {
             let user = state.users.get(id).ok_or(errors::USER_NOT_EXISTS)?;
             of_user(user)
@@ -44,7 +45,7 @@ pub async fn deletion(ctx: Ctx) -> Result<Reply, ApiError> {
     ctx.answer(&view, view.text())
 }
 
-fn of_volume(ctx: &Ctx, name: &str) -> Result<DeletionView, ApiError> {
+async fn of_volume(ctx: &Ctx, name: &str) -> Result<DeletionView, ApiError> {
     let record = volume::named(ctx, name)?;
     let state = ctx.master.state();
     let (used, inodes) =
@@ -53,7 +54,7 @@ fn of_volume(ctx: &Ctx, name: &str) -> Result<DeletionView, ApiError> {
     let partitions = state.data_partition_count_of(record.id);
     let target =
         format!("/vol/delete?name={}&authKey={}", encoded(name), volume::auth_key(&record.owner));
-    let is_direct = ctx.master.deletes_at_once();
+    let is_direct = deletes_at_once(&ctx.master, record.id).await;
     let hours = state.settings.deletion_delay_hours();
     Ok(DeletionView {
         what: format!("volume {name}, owned by {}", record.owner),

@@ -150,9 +150,12 @@ pub async fn change_leader(ctx: Ctx) -> Result<Reply, ApiError> {
             .more(format!("the partition's hosts are {}", partition.hosts.join(", "))));
     }
     let key = (crate::model::PartitionKind::Meta, partition.partition_id);
-    if !crate::plan::copies::is_complete(&ctx.master.state(), key, &addr) {
-        return Err(ApiError::param(format!("the replica on {addr} cannot become leader"))
-            .more("it has not been verified yet"));
+    let refused = ApiError::param(format!("the replica on {addr} cannot become leader"));
+    if crate::plan::copies::unverified(&ctx.master.state(), key) == Some(&*addr) {
+        return Err(refused.more("it has not been verified yet"));
+    }
+    if let Err(why) = crate::master::divergence::check_heir(&ctx.master, key, &addr).await {
+        return Err(refused.more(why.to_string()));
     }
     let subject = Subject::MetaPartition(partition.partition_id);
     let sent = ctx.master.call(&addr, Opcode::META_PARTITION_TRY_TO_LEADER, subject, ()).await;

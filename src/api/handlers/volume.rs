@@ -298,6 +298,9 @@ async fn change(
                 zone_check::zone_name(&moment.view(&master.live().reports), volume)
             };
             let changed = update::check(cluster, &present, wanted, &auth_key, used, zone)?;
+            if changed.capacity < present.capacity && !mutant!("an unreported partition is empty") {
+                volume::known_use(&moment.view(&master.live().reports), &present)?;
+            }
             txn.put(changed.clone());
             Ok(changed)
         })
@@ -524,7 +527,7 @@ fn forbids_old_clients(cluster: &Cluster<'_>, volume: &Volume, force: bool) -> b
                 && cluster.state.meta_partitions_of_volume(volume.id).all(meta)))
 }
 
-/// `/vol/delete`: at once, or after a delay if `enableDirectDeleteVol` is false. `delete=false`
+/// `/vol/delete`: after a delay, or at once (see [`master::marking::deletes_at_once`]). `delete=false`
 /// takes back a deletion that still waits, and never deletes.
 pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
@@ -550,7 +553,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     if volume.is_deleted() && is_key(&volume.owner) {
         return Ok(Reply::text(format!("vol[{name}] is already being deleted")));
     }
-    if ctx.master.deletes_at_once() {
+    if master::marking::deletes_at_once(&ctx.master, volume.id).await {
         may_be_deleted(&ctx, &volume).await?;
         master::marking::mark_volume_deleted(&ctx.master, ctx.route.path, name, is_key)
             .await
@@ -586,7 +589,7 @@ async fn may_be_deleted(ctx: &Ctx, volume: &Volume) -> Result<(), ApiError> {
         }
     }
     if volume.vol_type == VolumeType::COLD {
-        let used = look(ctx, |cluster| volume::used_bytes(cluster, volume));
+        let used = look(ctx, |cluster| volume::known_use(cluster, volume))?;
         if used > 0 {
             let text = format!("ec-vol can't be deleted if ec used size not equal 0, now({used})");
             return Err(ApiError::internal(text).more("delete its files first"));

@@ -125,7 +125,7 @@ impl Namespace {
                     {
                         Ok(Ok(reply)) => {
                             partition.leader_addr.borrow_mut().clone_from(host);
-                            return serde_json::from_slice(&reply)
+                            return serde_json::from_slice(&reply.data)
                                 .map(Some)
                                 .map_err(|why| format!("unexpected response from {host}: {why}"));
                         }

@@ -117,6 +117,12 @@ pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
 pub async fn get_all(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let volume = named(&ctx, p.name()?)?;
+    // A meta node deletes every version that the list lacks, and nothing after an error.
+    if ctx.master.config.enable_snapshot && ctx.master.is_restored() {
+        let why = "the masters were restored, and may lack newer versions of this volume";
+        return Err(ApiError::new(code::VERSION_OP_ERROR, why)
+            .more("finish the restore first: cfs-master ctl adopt"));
+    }
     let list = run::list_of(&ctx.master, volume.id);
     let s = &list.strategy;
     Ok(Reply::ok(&ListView {

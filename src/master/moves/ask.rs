@@ -7,11 +7,14 @@ use super::forwarded::{self, Outcome};
 use super::members::{self, Group};
 use crate::ids::{PartitionId, Term};
 use crate::master::Master;
+use crate::master::divergence::{check_heir, check_source};
 use crate::master::moves::ask_meta::ask_meta;
 use crate::master::replica::Replicas;
 use crate::model::{DataPartition, Leftover, Move, PartitionKey, PartitionKind, Phase};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
+use crate::plan::broken::unusable_disks;
+use crate::plan::moves::gate::permit_deletion;
 use crate::plan::moves::room::{Incoming, size_of};
 use crate::plan::moves::{Answer, Ask};
 use crate::wire::opcode::Opcode;
@@ -69,6 +72,9 @@ impl<'a> Hosts<'a> {
     }
 
     pub(super) async fn lead(&self, on: &str) -> Answer {
+        if let Err(why) = check_heir(self.master, self.key, on).await {
+            return Answer::No(why);
+        }
         let opcode = match self.key.0 {
             PartitionKind::Data => Opcode::DATA_PARTITION_TRY_TO_LEADER,
             PartitionKind::Meta => Opcode::META_PARTITION_TRY_TO_LEADER,
@@ -78,6 +84,11 @@ impl<'a> Hosts<'a> {
 
     pub(super) async fn delete(&self, on: &str, force: bool) -> Answer {
         let (kind, id) = self.key;
+        let permit = match permit_deletion(&self.master.state(), self.key, on) {
+            Ok(permit) => permit,
+            Err(why) => return Answer::No(why.into()),
+        };
+        let on = permit.node();
         if kind == PartitionKind::Meta {
             let request = MetaPartitionRequest { partition_id: id };
             return self.call(on, Opcode::DELETE_META_PARTITION, request).await;
@@ -133,7 +144,9 @@ impl Group for Hosts<'_> {
         let Self { master, key: (kind, id), .. } = *self;
         let remove_peer = peer.clone();
         if kind == PartitionKind::Meta {
-            let request = RemoveMetaPartitionRaftMemberRequest { partition_id: id, remove_peer };
+            let auto_remove = !mutant!("a meta member is removed only once");
+            let request =
+                RemoveMetaPartitionRaftMemberRequest { partition_id: id, remove_peer, auto_remove };
             return self.call(host, Opcode::REMOVE_META_PARTITION_RAFT_MEMBER, request).await;
         }
         let repairing_status = Replicas { master, id }.refuse_appends();
@@ -187,7 +200,10 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
     let id = mv.partition;
     let hosts = Hosts { master, key: (mv.kind, id), of: Some(mv) };
     match ask {
-        Ask::AddMember { via, peer } => members::add(&hosts, via, peer).await,
+        Ask::AddMember { via, peer } => match check_source(master, hosts.key).await {
+            Ok(()) => members::add(&hosts, via, peer).await,
+            Err(why) => Answer::No(why),
+        },
         Ask::RemoveMember { via, peer, force } => match appends::confirm(master, mv).await {
             Ok(()) => members::remove(&hosts, via, peer, *force).await,
             Err(why) => Answer::No(why),
@@ -240,12 +256,8 @@ async fn create_replica(master: &Master, on: &str, disk: &str, dp: &DataPartitio
         Ok(full) => full,
         Err(why) => return Answer::No(why),
     };
-    let decommissioned = state
-        .data_node_by_addr(on)
-        .map(|node| node.decommissioned_disks.clone())
-        .unwrap_or_default();
-
-    avoided.extend(decommissioned.iter().cloned());
+    let unusable = unusable_disks(&cluster, on);
+    avoided.extend(unusable.iter().cloned());
     // A node takes any disk but those that it is told to avoid.
     if !disk.is_empty() && !avoided.iter().any(|it| it == disk) {
         let all = cluster.data_node(on).disk_stats.iter().map(|it| it.disk_path.clone());
@@ -260,7 +272,7 @@ async fn create_replica(master: &Master, on: &str, disk: &str, dp: &DataPartitio
         hosts: dp.hosts.to_vec().into(),
         create_type: 1,
         leader_size: i64::try_from(used).unwrap_or(i64::MAX),
-        decommissioned_disks: if avoided.is_empty() { decommissioned } else { avoided.into() },
+        decommissioned_disks: if avoided.is_empty() { unusable } else { avoided.into() },
         ..Default::default()
     };
     Hosts::of_data(master, id).call(on, Opcode::CREATE_DATA_PARTITION, request).await

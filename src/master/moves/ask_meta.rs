@@ -37,7 +37,7 @@ async fn create_meta_replica(hosts: &Hosts<'_>, on: &str, id: PartitionId) -> An
     let request = CreateMetaPartitionRequest {
         vol_name: mp.vol_name.clone(),
         start: mp.start,
-        end: mp.end,
+        end: mp.end_for_replicas(),
         partition_id: id,
         store_mode: Some(MEMORY_STORE),
         members: mp.peers.to_vec().into(),

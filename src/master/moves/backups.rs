@@ -4,7 +4,7 @@ use crate::features::hooks;
 use crate::ids::{PartitionId, Term};
 use crate::master::Master;
 use crate::master::cleanup::still_leads;
-use crate::master::heartbeat::send_heartbeat_now;
+use crate::master::heartbeat::{may_have_set_aside, send_heartbeat_now};
 use crate::model::record::Extension;
 use crate::model::{Key, PartitionKind, Scrub};
 use crate::plan::backups::{Backups, Undoable, are_all_held};
@@ -86,8 +86,15 @@ async fn delete_released(master: &Master, term: Term) -> Result<(), ApiError> {
         Backups::of(&state).deletable(&state)
     };
     for place @ (addr, disk) in &deletable() {
-        let is_down = master.live().is_inactive(PartitionKind::Data, addr, master.env.now());
-        if is_down || !still_leads(master, term).await || !deletable().contains(place) {
+        // Mounts may have changed since the backups were recorded.
+        let mut there = reports.data_node(addr).into_iter().flat_map(|it| &it.backup_partitions);
+        let known = Backups::of(&master.state()).0.remove(addr).unwrap_or_default();
+        let is_needed = |id| known.iter().any(|it| it.partition == id && !it.is_released);
+        let is_misplaced = there.any(|it| it.disk == *disk && is_needed(it.partition_id));
+        if is_misplaced || may_have_set_aside(master, addr) {
+            continue;
+        }
+        if !still_leads(master, term).await || !deletable().contains(place) {
             continue;
         }
         let request = DiskRequest { disk_path: disk.clone() };

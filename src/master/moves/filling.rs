@@ -4,6 +4,7 @@ pub(crate) mod appends;
 pub(super) mod copy;
 pub mod extents;
 pub(crate) mod log_growth;
+mod numbering;
 pub(super) mod prime;
 pub(super) mod removal;
 mod reservation;

@@ -276,7 +276,8 @@ impl Requests<'_> {
         meta::allowed::may_lose(cluster, &mp, addr, force)?;
         let node = txn.meta_node_by_addr(addr).ok_or_else(|| meta::allowed::unknown(addr))?;
         let from_id = member_id(&mp.peers, addr).unwrap_or(node.id);
-        let mv = removal(addr, from_id, asked_meta(&mp, actor, wall, term));
+        let mut mv = removal(addr, from_id, asked_meta(&mp, actor, wall, term));
+        mv.extra.set_part(&Forced(force));
         txn.put(MetaPartition { offline_peer_id: from_id.0, ..MetaPartition::clone(&mp) });
         start(txn, mv).map_err(|()| moving())
     }

@@ -5,9 +5,8 @@ mod requests;
 mod responses;
 pub(crate) mod waiting;
 
-pub(crate) use requests::Heartbeats;
 pub use requests::{HEARTBEAT_KEPT_FOR, different_ports};
-pub(crate) use responses::tell_end;
+pub(crate) use requests::{Heartbeats, may_have_set_aside};
 pub use responses::{read, task_answered};
 
 use crate::config::DATA_NODE_REPORT_INTERVAL_MAX;

@@ -5,6 +5,7 @@ use crate::limits;
 use crate::master::Master;
 use crate::model::{
     DataNode, DataPartition, DecommissionDisk, InternedList, Key, MetaPartition, ReplicaDisk,
+    Survey,
 };
 use crate::mutants::mutant;
 use crate::plan::reports::{Change, Correction};
@@ -37,6 +38,11 @@ pub fn record(txn: &mut Txn<'_>, correction: &Correction) -> Option<()> {
             let node = txn.data_node_by_addr(addr)?;
             txn.put(DataNode { all_disks: all.clone(), bad_disks: bad.clone(), ..(*node).clone() });
         }
+        Correction::FailedDisks { addr, disks } => {
+            let node = txn.data_node_by_addr(addr)?;
+            txn.put(DataNode { failed_disks: disks.clone(), ..(*node).clone() });
+        }
+        Correction::Emptied => txn.put(Survey { has_gaps: true, ..Survey::default() }),
         Correction::DiskRecovered { addr, disk } => {
             let key = Key::DecommissionDisk(addr.clone(), disk.clone()).to_string();
             txn.delete::<DecommissionDisk>(&key);

@@ -93,6 +93,11 @@ impl Master {
     /// # Errors
     /// As [`Master::call`].
     pub async fn call_plain(&self, addr: &str, request: Packet) -> Result<Bytes, CallError> {
+        Ok(self.exchange(addr, request).await?.data)
+    }
+
+    /// The same with the whole reply.
+    pub(crate) async fn exchange(&self, addr: &str, request: Packet) -> Result<Packet, CallError> {
         self.senders.get(&self.env, addr).call_plain(request).await
     }
 

@@ -2,18 +2,14 @@
 //! alarms, automatic creation) and meta partitions (views, alarms, splits). Every two minutes: the
 //! statistics.
 
-use crate::env::Purpose;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::limits;
 use crate::marks::Branch;
 use crate::master::Master;
-use crate::master::heartbeat::tell_end;
-use crate::master::inode_ranges::end_range;
-use crate::master::partitions::{
-    build_meta_partition, commit_meta_partitions, create_data_partitions,
-};
+use crate::master::inode_ranges::{open_end, split};
+use crate::master::partitions::create_data_partitions;
 use crate::master::volume::volume_name;
-use crate::model::{DataPartition, MediaType, MetaPartition, PartitionKind, Volume};
+use crate::model::{DataPartition, MediaType, PartitionKind, Volume};
 use crate::mutants::mutant;
 use crate::plan::changed::Checked;
 use crate::plan::cluster::Moment;
@@ -23,17 +19,12 @@ use crate::plan::partition::Findings;
 use crate::plan::partition::Found;
 use crate::plan::pieces::{Scope, is_large};
 use crate::plan::statistics::Statistics;
-use crate::plan::unrecorded::was_restored;
 use crate::plan::volume::{self, Facts};
 use crate::plan::{data_partition, statistics};
-use crate::wire::reply::{ApiError, errors};
 use futures::stream::{self, StreamExt};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-
-/// The least number of inodes left out behind the last recorded range of a volume, where that has an end.
-const INODES_LEFT_OUT: u64 = 1 << 40;
 
 /// What the leader remembers of its periodic checks.
 #[derive(Default)]
@@ -52,6 +43,11 @@ pub(crate) struct Checks {
 }
 
 impl Checks {
+    /// The next round splits the last meta partition of this volume.
+    pub(crate) fn want_split(&mut self, volume: VolumeId, split: Split) {
+        self.ranges_to_change.entry(volume).or_insert((Some(split), None));
+    }
+
     /// The results of the last checks of partitions.
     pub(crate) fn found(&self) -> &Found {
         &self.found
@@ -268,7 +264,7 @@ pub(crate) async fn check_meta_partitions(master: &Master) {
             (split, open, meta_partition::check_volume(&moment, reports, record))
         };
         troubles.count(&record.name, found.without_leader.len(), 0);
-        if !found.without_leader.is_empty() {
+        if !found.without_leader.is_empty() || split.is_some() {
             master.live().changed.note_meta_partition(id, moment.now);
         }
         master.live().checks.found.insert((PartitionKind::Meta, id), found.into());
@@ -307,73 +303,6 @@ pub(crate) async fn change_inode_ranges(master: &Master, term: Term) {
         master.live().checks.ranges_to_change.remove(&id);
     };
     stream::iter(due).for_each_concurrent(VOLUMES_AT_A_TIME, change).await;
-}
-
-/// Ends the last meta partition of a volume at `split.end` and commits it with the next one.
-///
-/// # Errors
-/// The split is not allowed now, or the new partition cannot be created.
-pub(crate) async fn split(master: &Master, id: VolumeId, split: Split) -> Result<(), ApiError> {
-    let moment = master.moment();
-    let record = moment.state.volumes.get(&id).ok_or(errors::VOL_NOT_EXISTS)?;
-    meta_partition::split_allowed(&moment.view(&master.live().reports), record, split)?;
-    let version = moment.state.version_lists.get(&id).map_or(0, |list| list.ver_seq);
-    let range = meta_partition::Range { start: split.end + 1, end: limits::INODE_MAX };
-    let built = build_meta_partition(master, id, range, version).await?;
-    commit_meta_partitions(master, "split meta partition", id, vec![built], |_, txn| {
-        end_range(txn, split.partition, split.end)
-    })
-    .await?;
-    tell_new_end(master, id, split.partition, split.end);
-    Ok(())
-}
-
-/// Sets the end of the last meta partition of a volume to 2^63-1, as it must be.
-async fn open_end(master: &Master, id: VolumeId, partition: PartitionId) -> Result<(), ApiError> {
-    if was_restored(&master.state())
-        && !mutant!("the inodes of a missing partition are given again")
-    {
-        return go_on_far_behind(master, id, partition).await;
-    }
-    let opened = master.commit_record("open range end", |txn| {
-        let last = txn.meta_partition(partition)?;
-        Some(MetaPartition { end: limits::INODE_MAX, ..(*last).clone() })
-    });
-    opened.await?;
-    tell_new_end(master, id, partition, limits::INODE_MAX);
-    Ok(())
-}
-
-/// After a restore the inodes behind the last range are those of partitions without a record, whose
-/// nodes may return. So a new partition begins far behind them.
-async fn go_on_far_behind(
-    master: &Master,
-    id: VolumeId,
-    last: PartitionId,
-) -> Result<(), ApiError> {
-    let state = master.state();
-    let end = state.meta_partitions.get(&last).ok_or(errors::META_PARTITION_NOT_EXISTS)?.end;
-    // At a random distance: an earlier restore of the same backup may have done the same.
-    let stagger = (master.env.entropy.next_u64(Purpose::Placement) % (1 << 18)) << 32;
-    let start = end.saturating_add(INODES_LEFT_OUT + stagger).min(limits::INODE_MAX);
-    let version = state.version_lists.get(&id).map_or(0, |list| list.ver_seq);
-    let range = meta_partition::Range { start, end: limits::INODE_MAX };
-    let built = build_meta_partition(master, id, range, version).await?;
-    let committed =
-        commit_meta_partitions(master, "open range end", id, vec![built], |state, _| {
-            let is_last = state.meta_partitions_of_volume(id).all(|it| it.end <= end);
-            is_last.then_some(()).ok_or(errors::META_PARTITION_NOT_EXISTS)
-        });
-    committed.await.map(drop)
-}
-
-fn tell_new_end(master: &Master, id: VolumeId, partition: PartitionId, end: u64) {
-    let moment = master.moment();
-    let Some(record) = moment.state.meta_partitions.get(&partition) else { return };
-    let leader = meta_partition::leader(&moment.view(&master.live().reports), &**record);
-    if let Some(leader) = leader {
-        tell_end(master, &leader, id, partition, end);
-    }
 }
 
 /// Recomputes the statistics of `/cluster/stat`. As in v3.5.3 a new leader waits two minutes:

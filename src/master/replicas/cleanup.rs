@@ -14,6 +14,7 @@ use crate::master::volume::remove_unborn_volume;
 use crate::model::{CreateIntent, Key, PartitionKey, PartitionKind, Tombstone};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
+use crate::plan::moves::gate::permit_deletion;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
 use crate::wire::request::{DeleteDataPartitionRequest, MetaPartitionRequest};
@@ -218,6 +219,8 @@ pub(crate) async fn delete_replica(
     if state.peer(kind, host).is_none() {
         return true;
     }
+    let Ok(permit) = permit_deletion(state, (kind, id), host) else { return false };
+    let host = permit.node();
     let id = PartitionId(id.0 - u64::from(mutant!("the neighbour is deleted")));
     let answer = match kind {
         PartitionKind::Data => {

@@ -5,20 +5,28 @@
 //! backup. A node that is down deletes its replica when it is back.
 
 use crate::env::Mono;
+use crate::go;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::limits;
 use crate::master::Master;
 use crate::master::cleanup::still_leads;
 use crate::model::{Freeze, Leftover, MetaPartition, PartitionKind, PartitionStatus};
+use crate::mutants::mutant;
 use crate::nodes::CallError;
-use crate::plan::empty_partitions::{Frozen, judge, to_freeze};
+use crate::plan::empty_partitions::{Frozen, Uploads, judge, to_freeze};
 use crate::plan::meta_partition::leader;
+use crate::plan::moves::gate::{Permit, permit_cleaning};
 use crate::view::meta_partition::CleanTask;
 use crate::wire::opcode::Opcode;
+use crate::wire::packet::Packet;
 use crate::wire::reply::ApiError;
-use crate::wire::request::{FreezeMetaPartitionRequest, MetaPartitionRequest};
+use crate::wire::request::{
+    FreezeMetaPartitionRequest, ListMultipartsRequest, MetaPartitionRequest,
+};
 use crate::wire::task::Subject;
 use futures::future::join_all;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -265,6 +273,12 @@ async fn work_on_cleaning(master: &Master, name: &str, term: Term) {
 }
 
 async fn freeze_one(master: &Master, id: PartitionId) -> Outcome {
+    // A frozen partition could not complete them.
+    match uploads(master, id).await {
+        Uploads::None => {}
+        Uploads::Some => return set_freeze(master, id, Freeze::FREEZING, Freeze::NONE).await,
+        Uploads::Unknown => return Outcome::Again,
+    }
     match ask_to_freeze(master, id, true).await {
         Some(Ok(())) => set_freeze(master, id, Freeze::FREEZING, Freeze::FROZEN).await,
         Some(Err(why @ CallError::Refused { .. })) => {
@@ -281,27 +295,65 @@ async fn clean_one(master: &Master, id: PartitionId) -> Outcome {
     if moment.state.moves.contains_key(&(PartitionKind::Meta, id)) {
         return Outcome::Again;
     }
-    let judged = judge(&moment.view(&master.live().reports), mp);
-    match judged {
-        Frozen::Wait => Outcome::Again,
-        Frozen::Thaw => match ask_to_freeze(master, id, false).await {
-            Some(Ok(())) => set_freeze(master, id, Freeze::FROZEN, Freeze::NONE).await,
-            _ => Outcome::Again,
-        },
-        Frozen::Clean => match back_up(master, mp).await {
-            Some(down) => remove_cleaned(master, mp, &down).await,
-            None => Outcome::Again,
-        },
+    let mut judged = judge(&moment.view(&master.reports()), mp);
+    if judged == Frozen::Clean {
+        // A replica forgets the freeze when its node restarts, and an upload may have begun since.
+        let uploads = match ask_to_freeze(master, id, true).await {
+            Some(Ok(())) => uploads(master, id).await,
+            _ => Uploads::Unknown,
+        };
+        judged = match permit_cleaning(&master.moment().view(&master.reports()), mp, uploads) {
+            Ok(permits) => {
+                return match back_up(master, id, permits).await {
+                    Some(down) => remove_cleaned(master, mp, &down).await,
+                    None => Outcome::Again,
+                };
+            }
+            Err(instead) => instead,
+        };
+    }
+    if judged == Frozen::Thaw && matches!(ask_to_freeze(master, id, false).await, Some(Ok(()))) {
+        return set_freeze(master, id, Freeze::FROZEN, Freeze::NONE).await;
+    }
+    Outcome::Again
+}
+
+/// Asks the partition's leader for one multipart upload.
+async fn uploads(master: &Master, id: PartitionId) -> Uploads {
+    #[derive(Deserialize)]
+    struct Listed {
+        mps: Option<Vec<IgnoredAny>>,
+    }
+    if mutant!("uploads do not count") {
+        return Uploads::None;
+    }
+    let state = master.state();
+    let (Some(mp), Some(leader)) = (state.meta_partitions.get(&id), leader_of(master, id)) else {
+        return Uploads::Unknown;
+    };
+    let request = ListMultipartsRequest { vol: mp.vol_name.clone(), pid: id, max: 1 };
+    let body = go::json::to_vec(&request).expect("a text and numbers");
+    let packet = Packet::request(Opcode::LIST_MULTIPARTS, 0, id, body.into());
+    let response = master.call_plain(&leader, packet).await.ok();
+    match response.and_then(|it| serde_json::from_slice::<Listed>(&it).ok()) {
+        Some(Listed { mps: Some(all) }) if !all.is_empty() => Uploads::Some,
+        Some(_) => Uploads::None,
+        None => Uploads::Unknown,
     }
 }
 
+fn leader_of(master: &Master, id: PartitionId) -> Option<Arc<str>> {
+    let moment = master.moment();
+    leader(&moment.view(&master.reports()), &**moment.state.meta_partitions.get(&id)?)
+}
+
 /// Backs up the live replicas. Returns the other hosts; `None` if one failed or few are live.
-async fn back_up(master: &Master, mp: &MetaPartition) -> Option<Vec<String>> {
+async fn back_up(master: &Master, id: PartitionId, permits: Vec<Permit>) -> Option<Vec<String>> {
     let (down, up): (Vec<String>, Vec<String>) = {
         let (live, now) = (master.live(), master.env.now());
-        mp.hosts.iter().cloned().partition(|host| live.is_inactive(PartitionKind::Meta, host, now))
+        let hosts = permits.iter().map(|it| it.node().to_owned());
+        hosts.partition(|host| live.is_inactive(PartitionKind::Meta, host, now))
     };
-    let id = mp.partition_id;
     let asks = up.iter().map(|host| async move {
         let request = MetaPartitionRequest { partition_id: id };
         let done = master.call(host, Opcode::BACKUP_EMPTY_META_PARTITION, Subject::MetaPartition(id), request).await;
@@ -352,12 +404,7 @@ async fn ask_to_freeze(
     id: PartitionId,
     freeze: bool,
 ) -> Option<Result<(), CallError>> {
-    let leader = {
-        let moment = master.moment();
-        let mp = moment.state.meta_partitions.get(&id)?;
-        let live = master.live();
-        leader(&moment.view(&live.reports), &**mp)?
-    };
+    let leader = leader_of(master, id)?;
     let request = FreezeMetaPartitionRequest { partition_id: id, freeze };
     Some(
         master

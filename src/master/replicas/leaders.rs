@@ -1,7 +1,9 @@
 //! Asks replicas to lead.
 
 use crate::master::Master;
+use crate::master::divergence::check_heir;
 use crate::model::{PartitionKey, PartitionKind};
+use crate::plan::copies::is_complete;
 use crate::plan::leaders::{Transfer, spread};
 use crate::wire::opcode::Opcode;
 use crate::wire::task::Subject;
@@ -21,8 +23,11 @@ pub async fn balance_meta_leaders(master: &Master, nodes: &BTreeSet<String>) {
 
 /// Asks a replica to lead its raft group, unless it is incomplete.
 pub(crate) async fn ask_to_lead(master: &Master, (kind, id): PartitionKey, addr: &str) {
-    if !crate::plan::copies::is_complete(&master.state(), (kind, id), addr) {
+    if !is_complete(&master.state(), (kind, id), addr) {
         return;
+    }
+    if let Err(why) = check_heir(master, (kind, id), addr).await {
+        return tracing::info!(partition = id.0, addr, %why, "leadership of a partition not transferred");
     }
     let (opcode, subject) = match kind {
         PartitionKind::Data => (Opcode::DATA_PARTITION_TRY_TO_LEADER, Subject::DataPartition(id)),

@@ -9,7 +9,9 @@ use crate::model::PartitionKind;
 use crate::plan::data_partition;
 use crate::plan::meta_contents::Differences;
 use crate::plan::meta_contents::compare;
+use crate::plan::meta_scrub::counts_differ;
 use crate::plan::moves::room::has_free_space;
+use crate::plan::partition::leader;
 use crate::plan::reports::{MetaPartitionReports, sum};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
@@ -26,9 +28,15 @@ use std::collections::BTreeSet;
 pub(crate) struct Loads {
     responses: BTreeMap<PartitionId, List<MetaPartitionLoadResponse>>,
     differences: BTreeMap<PartitionId, Differences>,
+    /// Partitions whose replicas had different counts, perhaps because they were busy.
+    suspects: BTreeSet<PartitionId>,
 }
 
 impl Loads {
+    pub(crate) fn take_suspects(&mut self) -> BTreeSet<PartitionId> {
+        std::mem::take(&mut self.suspects)
+    }
+
     /// What the replicas of a partition responded when it was last loaded.
     pub(crate) fn responses(&self, id: PartitionId) -> Option<&List<MetaPartitionLoadResponse>> {
         self.responses.get(&id)
@@ -114,6 +122,7 @@ pub async fn load_meta_partition(master: &Master, id: PartitionId) {
     let answers: Vec<_> = join_all(asks).await.into_iter().flatten().collect();
     let found = compare(record.hosts.len(), &answers);
     let mut live = master.live();
+    live.loads.suspects.extend(counts_differ(&answers).then_some(id));
     live.loads.responses.insert(id, answers.into());
     let Some(differences) = found else { return };
     if differences.are_none() || record.is_recover {
@@ -157,6 +166,33 @@ pub async fn count_dentries(master: &Master, volume: VolumeId) -> Result<u64, Ap
         })
     });
     counts.collect::<Result<Vec<_>, _>>().map(sum)
+}
+
+/// The meta nodes say now that the volume has no file or directory. Without an answer it may have some.
+pub(crate) async fn is_empty(master: &Master, volume: VolumeId) -> bool {
+    /// A follower has applied the last deletion after this time.
+    const APPLIED_AFTER: std::time::Duration = std::time::Duration::from_millis(500);
+    let state = master.state();
+    for mp in state.meta_partitions_of_volume(volume) {
+        let dentries = async || {
+            load_meta_partition(master, mp.partition_id).await;
+            let (moment, live) = (master.moment(), master.live());
+            let answers = live.loads.responses.get(&mp.partition_id)?;
+            let leader = leader(&moment.view(&live.reports), &**mp);
+            let is_current = answers.len() == mp.hosts.len()
+                || answers.iter().any(|it| Some(&*it.addr) == leader.as_deref());
+            is_current.then(|| Vec::from_iter(answers.iter().map(|it| it.dentry_count)))
+        };
+        let mut counts = dentries().await;
+        if counts.as_ref().is_some_and(|all| all.contains(&0) && all.iter().any(|it| *it > 0)) {
+            master.env.sleep(APPLIED_AFTER).await;
+            counts = dentries().await;
+        }
+        if counts.is_none_or(|all| all.iter().any(|it| *it > 0)) {
+            return false;
+        }
+    }
+    true
 }
 
 /// Loads the meta partitions of volumes that are due and those whose replicas differed. Forgets the

@@ -3,6 +3,7 @@
 pub mod checks;
 pub mod cleanup;
 pub mod compare;
+pub mod divergence;
 pub mod empty_partitions;
 pub mod leaders;
 pub mod loading;

@@ -20,6 +20,7 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::nodes::CallError;
+use crate::plan::broken::unusable_disks;
 use crate::plan::cluster::Moment;
 use crate::plan::meta_partition::Range;
 use crate::plan::placement::{self, Chosen, Demand};
@@ -97,16 +98,16 @@ async fn build_data_partitions(
         all.push(chosen);
     }
     let intents = commit_intents(master, PartitionKind::Data, record, &all, term).await?;
-    let builds = all.iter().zip(intents).map(|(chosen, intent)| {
-        build_data_partition(master, &moment.state, record, media, chosen, intent)
-    });
+    let builds = all
+        .iter()
+        .zip(intents)
+        .map(|(chosen, intent)| build_data_partition(master, record, media, chosen, intent));
     failed.extend(join_all(builds).await.into_iter().filter_map(Result::err));
     Ok(Created { count: count - failed.len(), failed: failed.into_iter().next() })
 }
 
 async fn build_data_partition(
     master: &Master,
-    state: &State,
     record: &Volume,
     media: MediaType,
     chosen: &Chosen,
@@ -122,10 +123,7 @@ async fn build_data_partition(
         ..Default::default()
     };
     let sends = chosen.hosts.iter().map(|host| {
-        let decommissioned_disks = state
-            .data_node_by_addr(host)
-            .map(|n| n.decommissioned_disks.clone())
-            .unwrap_or_default();
+        let decommissioned_disks = unusable_disks(&master.moment().view(&master.reports()), host);
         let request = CreateDataPartitionRequest { decommissioned_disks, ..request.clone() };
         master.call(host, Opcode::CREATE_DATA_PARTITION, Subject::DataPartition(id), request)
     });

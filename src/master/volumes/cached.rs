@@ -10,6 +10,7 @@ use crate::master::followed::Of;
 use crate::model::{PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
 use crate::plan::cluster::{Cluster, Moment};
+use crate::plan::confirmed::has_current_ranges;
 use crate::plan::pieces::{Scope, is_large};
 use crate::view::data_partition::DataPartitionsView;
 use crate::view::large_volume::LargeView;
@@ -170,6 +171,10 @@ impl Cached {
         let Some(volume) = moment.state.volumes.get(&id) else { return self.forget_volume(id) };
         let reports = master.reports();
         let cluster = moment.view(&reports);
+        if !has_current_ranges(&cluster, volume) {
+            self.lock().entry(id).or_default().volume = None;
+            return;
+        }
         let mut partitions = client::meta_partitions(&cluster, volume);
         let inherited = inherit(master, &cluster, (PartitionKind::Meta, id), |old| {
             inherited::meta_partitions(&cluster, &mut partitions, old)
@@ -205,7 +210,8 @@ impl Cached {
         let cluster = moment.view(&reports);
         // A panic must not leave half an update behind.
         let kept = large.take();
-        let (plain, inherited) = if is_large(&moment.state, id) && !reports.presumes(moment.now) {
+        let is_settled = !reports.presumes(moment.now) && moment.state.restored.is_none();
+        let (plain, inherited) = if is_large(&moment.state, id) && is_settled {
             let mut kept = kept.unwrap_or_default();
             let frame = envelope(&kept.refresh(&cluster, volume, scope));
             let items = large.insert(kept).items();
@@ -298,7 +304,13 @@ impl Master {
             |views| views.volume.as_mut(),
             |cached| cached.refresh_volume(self, id),
         )
-        .ok_or(errors::VOL_NOT_EXISTS)
+        .ok_or_else(|| match self.state().volumes.contains_key(&id) {
+            true => ApiError::internal(
+                "the masters were restored, and the meta nodes have not confirmed this volume",
+            )
+            .more("finish the restore: cfs-master ctl adopt"),
+            false => errors::VOL_NOT_EXISTS,
+        })
     }
 
     /// The ready reply of `/client/partitions`.

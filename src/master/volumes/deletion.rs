@@ -7,6 +7,7 @@ use crate::limits;
 use crate::marks::Branch;
 use crate::master::cleanup::{delete_replica, put_tombstone, still_leads};
 use crate::master::marking::release_due_deletions;
+use crate::master::mounts::may_be_mounted;
 use crate::master::moves::changes::may_come_back;
 use crate::master::volume::volume_name;
 use crate::master::{Master, users};
@@ -118,6 +119,9 @@ async fn delete_replicas(
 }
 
 async fn delete_volume_record(master: &Master, id: VolumeId) {
+    if master.state().volumes.get(&id).is_some_and(|it| may_be_mounted(master, it)) {
+        return;
+    }
     let name = volume_name(master, id);
     let removed = master
         .commit("delete volume", |state, txn| {

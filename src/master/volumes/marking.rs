@@ -5,8 +5,10 @@
 use crate::env::Mono;
 use crate::go::Time;
 use crate::ids::VolumeId;
+use crate::master::loading::is_empty;
 use crate::master::{Master, users};
 use crate::model::{Volume, VolumeStatus};
+use crate::mutants::mutant;
 use crate::plan::volume::{DeletionStep, counts_as_deleted, deletion_step};
 use crate::wire::reply::{ApiError, code, errors};
 use std::collections::BTreeMap;
@@ -14,6 +16,15 @@ use std::collections::BTreeMap;
 /// When the remaining delay of each deletion was last stored, or first seen by this leader.
 #[derive(Default)]
 pub(crate) struct Delays(BTreeMap<VolumeId, Mono>);
+
+/// Whether a deletion skips the cluster's delay. Unless the configuration says, only that of a volume
+/// without files does, so that an S3 bucket can be deleted and created again.
+pub(crate) async fn deletes_at_once(master: &Master, volume: VolumeId) -> bool {
+    match master.config.enable_direct_delete_volume {
+        Some(chosen) => chosen,
+        None => is_empty(master, volume).await || mutant!("a volume with files goes at once"),
+    }
+}
 
 const NANOS_PER_HOUR: i64 = 3_600_000_000_000;
 const SECS_PER_HOUR: i64 = 3_600;

@@ -6,5 +6,6 @@ pub mod deletion;
 pub mod followed;
 pub mod inode_ranges;
 pub mod marking;
+pub mod mounts;
 pub mod usage_limits;
 pub mod volume;

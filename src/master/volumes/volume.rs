@@ -121,7 +121,7 @@ async fn commit_volume(
         .commit("create volume", |state, txn| {
             if let Some(present) = state.volume_by_name(&record.name) {
                 if present.is_deleted() {
-                    let why = "a volume with that name is being deleted; the name can be reused afterwards";
+                    let why = "a volume with that name is being deleted; the name can be reused afterwards, 6 minutes after its last mount has ended";
                     return Err(NAME_IN_USE.more(why));
                 }
                 if state.volume_intents.contains_key(&present.id) {

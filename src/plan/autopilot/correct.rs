@@ -118,9 +118,11 @@ impl Planner<'_> {
     /// Whether the replica may have the only right version: by a finding, and by the others' restarts.
     fn may_be_only_right(&self, part: &Part<'_>, replica: Replica) -> (bool, bool) {
         let (state, addr) = (self.layout.cluster.state, self.layout.nodes[replica.node].addr);
-        let dp =
-            state.data_partitions.get(&part.key.1).filter(|_| part.key.0 == PartitionKind::Data);
-        dp.map_or((false, false), |dp| {
+        if part.key.0 == PartitionKind::Meta {
+            let mp = state.meta_partitions.get(&part.key.1);
+            return (mp.is_some_and(|it| it.is_disputed()), false);
+        }
+        state.data_partitions.get(&part.key.1).map_or((false, false), |dp| {
             (
                 match replica.is_live {
                     true => may_hold_only_version(state, dp, addr),

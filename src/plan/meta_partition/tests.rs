@@ -142,10 +142,7 @@ fn a_full_node_closes_all_partitions_but_the_last_which_wants_a_split() {
     assert_eq!(status(&world, &volume, &partitions[2]), PartitionStatus::READ_WRITE);
     assert!(assess(&world.view(), &partitions[2], false, true).wants_split);
     let split = split_due(&world.view(), &volume).unwrap();
-    assert_eq!(
-        split,
-        Split { partition: PartitionId(3), end: partitions[2].start + STEP, needs_leader: true }
-    );
+    assert_eq!(split, Split { partition: PartitionId(3), end: partitions[2].start + STEP });
     assert_eq!(split_allowed(&world.view(), &volume, split), Ok(()));
 }
 
@@ -171,7 +168,7 @@ fn three_quarters_of_the_inodes_split_the_last_partition() {
     let cursor = start + STEP / 4 * 3 + 1;
     assert_eq!(
         at(&mut world, cursor),
-        Some(Split { partition: PartitionId(3), end: cursor + STEP / 4, needs_leader: false })
+        Some(Split { partition: PartitionId(3), end: cursor + STEP / 4 })
     );
 }
 
@@ -184,14 +181,7 @@ fn fewer_than_three_read_write_partitions_split_the_last_one() {
         }
     });
     let due = split_due(&world.view(), &volume);
-    assert_eq!(
-        due,
-        Some(Split {
-            partition: PartitionId(3),
-            end: partitions[2].start + STEP,
-            needs_leader: false
-        })
-    );
+    assert_eq!(due, Some(Split { partition: PartitionId(3), end: partitions[2].start + STEP }));
     volume.forbidden = true;
     assert_eq!(split_due(&world.view(), &volume), None, "forbidden");
     volume.forbidden = false;
@@ -222,7 +212,7 @@ fn splits_are_refused_where_v3_5_3_refuses_them() {
     let (mut world, mut volume, partitions) = volume_of_three();
     let start = partitions[2].start;
     let refused = |world: &World, volume: &Volume, partition: u64, end: u64| {
-        let split = Split { partition: PartitionId(partition), end, needs_leader: true };
+        let split = Split { partition: PartitionId(partition), end };
         split_allowed(&world.view(), volume, split).unwrap_err()
     };
     assert_eq!(
@@ -249,8 +239,6 @@ fn splits_are_refused_where_v3_5_3_refuses_them() {
     volume.forbidden = false;
     hear_each(&mut world, &partitions, |report, _| report.is_leader = false);
     assert_eq!(refused(&world, &volume, 3, start + 1), errors::NO_LEADER);
-    let tolerant = Split { partition: PartitionId(3), end: start + 1, needs_leader: false };
-    assert_eq!(split_allowed(&world.view(), &volume, tolerant), Ok(()));
 }
 
 #[test]

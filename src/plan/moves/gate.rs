@@ -1,9 +1,16 @@
-//! The one gate for removing a data replica. Only [`permit`] makes a [`Permit`], from evidence about the
-//! replicas that stay, and only a `Permit` makes the request that removes a host.
+//! The one gate for removing replicas. Only this module makes a [`Permit`], and only a `Permit` makes a request
+//! that removes a host or deletes a replica. [`permit`] judges a data replica and [`permit_meta`] a meta replica,
+//! by evidence about those that stay. [`permit_cleaning`] and [`permit_deletion`] judge whole partitions.
 //!
 //! * A replica that can be read leaves only after it was compared with those that stay.
 //! * One that cannot be read leaves unless findings, sizes or restarts say that it may have more than they.
 //! * An operator's force replaces that evidence, but never removes the last healthy replica.
+
+mod meta;
+mod whole;
+
+pub use meta::permit_meta;
+pub use whole::{permit_cleaning, permit_deletion};
 
 use super::Ask;
 use super::allowed::{healthy_replica_is_left, is_healthy, is_outside_group};
@@ -121,6 +128,11 @@ pub fn permit(
 }
 
 impl Permit {
+    /// The node that may be told to give up its replica.
+    pub fn node(&self) -> &str {
+        &self.0
+    }
+
     pub(super) fn remove(self, via: Vec<String>, peer: Peer, force: bool) -> Ask {
         assert_eq!(self.0, peer.addr);
         Ask::RemoveMember { via, peer, force }

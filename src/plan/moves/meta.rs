@@ -14,6 +14,7 @@ pub mod target;
 #[cfg(test)]
 mod tests;
 
+use super::gate::{Basis, Proof, Refusal, permit_meta};
 use super::movable::{Effect, Movable, MoveOf, Stamp, is_relieved, leftover};
 use super::{
     Action, AfterAnswer, Answer, Ask, MoveChange, advance, attempts, finish, source, wait,
@@ -76,6 +77,11 @@ impl Movable for MetaPartition {
             (Ask::Create { .. } | Ask::Restore { .. }, Answer::No(why)) => {
                 MoveChange::Retract { why, doubtful: false }
             }
+            (Ask::Verify { .. }, Answer::No(why))
+                if view.mv.phase == Phase::Leaving && view.mv.task == Task::Remove && !doubt =>
+            {
+                failed(view, why)
+            }
             (Ask::Lead { .. }, Answer::Done(_)) => {
                 return AfterAnswer::Again(ApiError::internal("leadership transfer requested"));
             }
@@ -99,6 +105,7 @@ impl Movable for MetaPartition {
             }
             MoveChange::Left => {
                 mp.remove_host(&mv.from);
+                mp.forget_deviation(&mv.from);
                 mp.offline_peer_id = 0;
                 mp.last_del_replica_time = stamp.secs;
                 effect.left = Some(leftover(mv, &mv.from, stamp.in_doubt, stamp));
@@ -124,7 +131,9 @@ impl Movable for MetaPartition {
             | MoveChange::Doubted
             | MoveChange::Restart
             | MoveChange::Elected => {}
+            MoveChange::Verified { .. } if mv.phase == Phase::Leaving => note_comparison(mv),
             MoveChange::Verified { evidence, .. } => {
+                note_comparison(mv);
                 mp.is_recover = false;
                 mv.transfer.evidence = Some(*evidence);
                 if mv.task == Task::Relay && mp.has_host(&mv.from) {
@@ -164,6 +173,10 @@ impl Movable for MetaPartition {
             MoveChange::Finish { .. } => mp.offline_peer_id = 0,
         }
     }
+}
+
+fn note_comparison(mv: &mut Move) {
+    mv.extra.set_part(&Proof { is_made: true, ..Proof::default() });
 }
 
 /// The next target is to be chosen.
@@ -225,9 +238,14 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Action {
         true => wait_to_remove(&mv.from, &why),
         false => Action::Change(failed(view, why)),
     };
-    if let Err(why) = allowed::majority_is_left(cluster, mp, &mv.from) {
-        return give_up(why);
-    }
+    let permit = match permit_meta(cluster, mp, &mv.from, Basis::Move(mv)) {
+        Ok(permit) => permit,
+        Err(Refusal::Uncompared) => return Action::Ask(Ask::Verify { from: view.old_hosts().0 }),
+        Err(Refusal::OnlyVersion(why)) if is_relieved(mv) && !view.in_doubt() => {
+            return Action::Change(view.give_up(why));
+        }
+        Err(why) => return give_up(why.into()),
+    };
     let Some(leader) = view.leader() else { return give_up(errors::NO_LEADER) };
     // A leader that removes itself announces that only once. Beside a dead member, those that miss it
     // lose quorum permanently.
@@ -240,7 +258,7 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Action {
             None => Action::Ask(Ask::Lead { on: mv.to.addr.clone() }),
         };
     }
-    Action::Ask(Ask::RemoveMember { via: vec![leader], peer: source(&mp.peers, mv), force: false })
+    Action::Ask(permit.remove(vec![leader], source(&mp.peers, mv), false))
 }
 
 fn joining(view: &View<'_>, mp: &MetaPartition) -> Action {
@@ -284,7 +302,7 @@ fn joining(view: &View<'_>, mp: &MetaPartition) -> Action {
 }
 
 fn lead(mp: &MetaPartition) -> Action {
-    match mp.hosts.first() {
+    match mp.hosts.iter().find(|host| !mp.deviates(host)) {
         Some(first) => Action::Ask(Ask::Lead { on: first.clone() }),
         None => wait(Reason::NoCandidate),
     }
@@ -355,19 +373,16 @@ fn retracting(view: &View<'_>, mp: &MetaPartition) -> Action {
     if let Some(wait) = view.not_yet() {
         return wait;
     }
-    if mp.has_host(&mv.to.addr)
-        && let Err(why) = allowed::majority_is_left(cluster, mp, &mv.to.addr)
-    {
-        return wait_to_remove(&mv.to.addr, &why);
-    }
+    let permit = match permit_meta(cluster, mp, &mv.to.addr, Basis::Rollback) {
+        Ok(permit) => permit,
+        Err(why) => return wait_to_remove(&mv.to.addr, &why.into()),
+    };
     let is_member = is_member(view, mp);
     if view.keeps_target() && is_member == Some(true) {
         return Action::Change(MoveChange::Created { disk: String::new() });
     }
     match view.leader().filter(|_| !view.needs_target() || is_member == Some(false)) {
-        Some(leader) => {
-            Action::Ask(Ask::RemoveMember { via: vec![leader], peer: mv.to.clone(), force: false })
-        }
+        Some(leader) => Action::Ask(permit.remove(vec![leader], mv.to.clone(), false)),
         None => view.needed(),
     }
 }

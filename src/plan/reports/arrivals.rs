@@ -36,6 +36,10 @@ impl Arrivals {
         self.nodes.insert(addr.to_owned(), Return { at, is_loading });
     }
 
+    pub(super) fn is_new(&self, id: PartitionId) -> bool {
+        self.partitions.contains_key(&id)
+    }
+
     pub(super) fn is_loading(&self, addr: &str) -> bool {
         self.nodes.get(addr).is_some_and(|it| it.is_loading)
     }

@@ -19,8 +19,8 @@ pub enum Change {
     /// A record is out of date. All of one heartbeat are committed together.
     Record(Correction),
     /// A replica of a meta partition has another end than the record: queue an update task (0x43)
-    /// to the leader's node.
-    MetaEnd { volume: VolumeId, partition: PartitionId, end: u64, leader: Option<Arc<str>> },
+    /// to this host.
+    MetaEnd { volume: VolumeId, partition: PartitionId, end: u64, via: Option<Arc<str>> },
     /// The node of a volume's last meta partition is over its memory threshold: split at this end.
     Split { volume: VolumeId, partition: PartitionId, end: u64 },
     /// Something changed that client views show of a data partition.
@@ -34,6 +34,10 @@ pub enum Change {
 pub enum Correction {
     /// The disk lists differ from the record: commit the node with these, both sorted.
     Disks { addr: String, all: List<String>, bad: List<String> },
+    /// Disks have failed with replicas on them, or are back: commit the node with these, sorted.
+    FailedDisks { addr: String, disks: Vec<String> },
+    /// A node has replicas although these masters have created none: treat their store as a restored one.
+    Emptied,
     /// A disk is no longer bad and its decommission was cancelled: delete that record, take it off
     /// the decommissioned disks.
     DiskRecovered { addr: String, disk: String },

@@ -16,8 +16,10 @@ use crate::model::topology::zone_or_default;
 use crate::model::{
     DataNode, DataPartition, DecommissionStatus, InternedList, PartitionKind, PartitionStatus,
 };
+use crate::readdressed::is_blank;
 use crate::rules::Rules;
 use crate::state::State;
+use crate::unrecorded::was_restored;
 use crate::wire::peer::Peer;
 use crate::wire::report::{DataNodeHeartbeatResponse, DataPartitionReport};
 use std::sync::Arc;
@@ -51,6 +53,7 @@ pub fn apply_data_heartbeat(
     let has_returned = has_returned(moment, reports, addr, response.start_time);
     let may_load = response.start_time.abs_diff(moment.wall_secs) < NODE_LOADS_WITHIN.as_secs();
     let report = reports.data_node_mut(addr);
+    let is_first = report.heard_at.is_none() || report.start_time != response.start_time;
     report.follow_reservations(state, addr, &response);
     report.keep_counters();
     take_node(moment, report, response);
@@ -86,9 +89,12 @@ pub fn apply_data_heartbeat(
     }
     known.extend(repeats.take(reports, &key, told, moment.now));
     known.sort_unstable();
-    let node = reports.data_node_mut(addr);
-    node.strays = strays;
-    let before = std::mem::take(&mut node.partitions);
+    if !strays.is_empty() && is_blank(state) && !was_restored(state) {
+        changes.push(Change::Record(Correction::Emptied));
+    }
+    let report = reports.data_node_mut(addr);
+    report.strays = strays;
+    let before = std::mem::take(&mut report.partitions);
     for id in no_longer(&before, &known) {
         // It was there until the last heartbeat.
         let partition = reports.data_partitions.get_mut(&id).map(Arc::make_mut);
@@ -104,8 +110,8 @@ pub fn apply_data_heartbeat(
     if has_returned || has_loaded_more || (is_loading && before.is_empty()) {
         reports.arrivals.returned(addr, moment.now, is_loading);
     }
-    let node = reports.data_node_mut(addr);
-    node.partitions = known;
+    reports.data_node_mut(addr).partitions = known;
+    changes.extend(super::disks::review(state, reports, node, is_first).map(Change::Record));
     link.set(moment.now);
     changes
 }

@@ -110,7 +110,7 @@ fn split_of_full_node(
     volume: VolumeId,
     addr: &str,
 ) -> Option<Change> {
-    let last = last_of_volume(&moment.state, volume)?;
+    let last = last_of_volume(&moment.state, volume).filter(|it| it.pending_end().is_none())?;
     let reported = reports.meta_partition(last.partition_id)?;
     let here = reported.replica(addr).filter(|r| !r.assumed)?;
     if here.contents.end < last.end && was_restored(&moment.state) {
@@ -137,8 +137,9 @@ fn take_replica(
     let (state, rules, now) = (&moment.state, &moment.rules, moment.now);
     let (id, volume) = (record.partition_id, record.vol_id);
     // Restored records may lack a split. Raising the end would give the next partition's inodes again.
-    let has_split = report.end < record.end && was_restored(state);
-    let wrong_end = report.end != record.end && !has_split;
+    let end = record.end_for_replicas();
+    let has_split = report.end < end && record.pending_end().is_none() && was_restored(state);
+    let wrong_end = report.end != end && !has_split;
     let is_certain = report.is_leader && report.max_inode_id <= report.end && record.has_host(addr);
     if has_split && is_certain && state.restored.is_none() {
         changes.push(Change::Record(Correction::MetaEnd { partition: id, end: report.end }));
@@ -163,8 +164,10 @@ fn take_replica(
         partition.more.complete |= partition.replicas.len() == usize::from(record.replica_num);
     }
     if wrong_end {
-        let leader = leader(&moment.view(reports), record);
-        let change = Change::MetaEnd { volume, partition: id, end: record.end, leader };
+        // A follower forwards the request.
+        let own = || record.has_host(addr).then(|| addr.clone());
+        let via = leader(&moment.view(reports), record).or_else(own);
+        let change = Change::MetaEnd { volume, partition: id, end, via };
         if !changes.contains(&change) {
             changes.push(change);
         }

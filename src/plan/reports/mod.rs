@@ -12,6 +12,7 @@ pub(crate) mod arrivals;
 mod change;
 mod data;
 mod data_partition;
+mod disks;
 pub(crate) mod lag;
 mod meta;
 mod meta_partition;

@@ -42,6 +42,8 @@ pub struct DataNodeReport {
     /// had no list of reports.
     pub strays: List<DataPartitionReport>,
     pub lost_disks: List<String>,
+    /// Those of the lost disks that the node takes for empty ones.
+    pub(crate) unmounted_disks: Vec<String>,
     pub disk_stats: List<DiskStat>,
     pub bad_disk_stats: List<BadDiskStat>,
     /// Percent.
@@ -76,6 +78,7 @@ impl Default for DataNodeReport {
             reserved: Reserved::default(),
             strays: List::NIL,
             lost_disks: List::NIL,
+            unmounted_disks: Vec::new(),
             disk_stats: List::NIL,
             bad_disk_stats: List::NIL,
             cpu_util: 0.0,

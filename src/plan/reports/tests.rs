@@ -267,7 +267,7 @@ fn a_wrong_end_is_told_to_the_leader() {
     let leader = Some(meta_addr(1, 1).as_str().into());
     assert_eq!(
         changes,
-        [Change::MetaEnd { volume: volume.id, partition: PartitionId(3), end: 100, leader }]
+        [Change::MetaEnd { volume: volume.id, partition: PartitionId(3), end: 100, via: leader }]
     );
     // The last report of a dead node still says that it leads.
     world.pass(3_600);
@@ -275,7 +275,8 @@ fn a_wrong_end_is_told_to_the_leader() {
     report.end = u64::MAX;
     let changes = world.hear_meta(&meta_addr(1, 2), meta_heartbeat(64, 1, &[report]));
     let leader = Some(meta_addr(1, 2).as_str().into());
-    let told = Change::MetaEnd { volume: volume.id, partition: PartitionId(3), end: 100, leader };
+    let told =
+        Change::MetaEnd { volume: volume.id, partition: PartitionId(3), end: 100, via: leader };
     assert!(changes.contains(&told), "{changes:?}");
 }
 

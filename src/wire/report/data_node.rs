@@ -131,3 +131,23 @@ pub struct BadDiskRecoverProgress {
     pub bad_data_partitions_num: i64,
     pub status: String,
 }
+
+/// Disks of one data node.
+pub const DISKS_MAX: usize = 1_024;
+/// Linux has no longer path.
+pub const DISK_PATH_BYTES_MAX: usize = 4_096;
+
+impl DataNodeHeartbeatResponse {
+    /// It has more disks or longer paths than a machine can have. Some of them would be stored.
+    pub fn exceeds_limits(&self) -> bool {
+        let lists = [&self.all_disks, &self.bad_disks, &self.lost_disks];
+        let stats = self.disk_stats.iter().map(|it| &it.disk_path);
+        let faults = self.bad_disk_stats.iter().map(|it| &it.disk_path);
+        let used = self.partition_reports.iter().map(|it| &it.disk_path);
+        let mut paths =
+            lists.iter().flat_map(|it| it.iter()).chain(stats).chain(faults).chain(used);
+        lists.iter().any(|it| it.len() > DISKS_MAX)
+            || self.disk_stats.len().max(self.bad_disk_stats.len()) > DISKS_MAX
+            || paths.any(|it| it.len() > DISK_PATH_BYTES_MAX)
+    }
+}

@@ -4,7 +4,7 @@ use crate::go::{GoTime, List};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// 0xC1 on `/flashNode/response`.
+/// 0xDA or 0xC1 on `/flashNode/response`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub struct FlashNodeHeartbeatResponse {

@@ -102,7 +102,7 @@ impl Response {
             Opcode::LC_NODE_SNAPSHOT_VER_DEL => {
                 Deserialize::deserialize(json).map(Self::SnapshotVerDel)
             }
-            Opcode::FLASH_NODE_HEARTBEAT => {
+            Opcode::FLASH_NODE_HEARTBEAT | Opcode::FLASH_NODE_HEARTBEAT_OF_ALL_RELEASES => {
                 Deserialize::deserialize(json).map(Self::FlashNodeHeartbeat)
             }
             Opcode::FLASH_NODE_SCAN => Deserialize::deserialize(json).map(Self::FlashNodeScan),

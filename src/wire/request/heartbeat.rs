@@ -4,7 +4,7 @@ use crate::go::List;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// 0x63, 0x41, 0x55, 0xC1. Each field says which kinds of nodes it is for; for others it is zero.
+/// 0x63, 0x41, 0x55, 0xDA. Each field says which kinds of nodes it is for; for others it is zero.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub struct HeartBeatRequest {

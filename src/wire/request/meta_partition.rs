@@ -58,6 +58,9 @@ pub struct AddMetaPartitionRaftMemberRequest {
 pub struct RemoveMetaPartitionRaftMemberRequest {
     pub partition_id: PartitionId,
     pub remove_peer: Peer,
+    /// Without it, v3.6.0 refuses to remove a member that is gone already.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub auto_remove: bool,
 }
 
 /// 0x49.
@@ -77,4 +80,14 @@ pub struct IsRaftStatusOkRequest {
     pub partition_id: PartitionId,
     pub ready: bool,
     pub replica_num: i64,
+}
+
+/// 0x74, without a task around it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ListMultipartsRequest {
+    pub vol: String,
+    pub pid: PartitionId,
+    /// The most uploads to list.
+    pub max: u64,
 }

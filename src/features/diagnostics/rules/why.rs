@@ -18,7 +18,7 @@ use crate::plan::liveness::Liveness;
 use crate::plan::partition::{Assessment, Partition, life};
 use crate::plan::placement::{Demand, Selectors, choose_for};
 use crate::plan::steering::Detour;
-use crate::plan::volume::Facts;
+use crate::plan::volume::{Facts, has_never_had_leader};
 use crate::plan::waits::Reason;
 use crate::plan::{data_partition, meta_partition};
 use crate::view::autopilot::slow_text;
@@ -304,6 +304,14 @@ pub fn volume(cluster: &Cluster<'_>, volume: &Volume) -> Answer {
     because.extend(unreachable.into_iter().map(|(host, count)| {
         format!(
             "{host} is unreachable, and hosts {count} of the data partitions that are not writable"
+        )
+    }));
+    let stuck = state.data_partitions_of_volume(volume.id).filter(|dp| {
+        has_never_had_leader(cluster, dp) && data_partition::lost_its_leader(cluster, &***dp)
+    });
+    because.extend(Some(stuck.count()).filter(|it| *it > 0).map(|count| {
+        format!(
+            "{count} new data partitions have never had a leader, so no more are created: check the raft ports of the data nodes"
         )
     }));
     let legacy = cluster.rules.legacy_media_type;

@@ -177,7 +177,12 @@ pub(crate) fn send_heartbeats(master: &Master, state: &State) {
             flash_key_flow_limit: settings.flash_key_flow_limit,
             ..HeartBeatRequest::default()
         };
-        master.enqueue(&node.addr, Opcode::FLASH_NODE_HEARTBEAT, Subject::Node, request);
+        master.enqueue(
+            &node.addr,
+            Opcode::FLASH_NODE_HEARTBEAT_OF_ALL_RELEASES,
+            Subject::Node,
+            request,
+        );
     }
 }
 

@@ -1,12 +1,13 @@
-//! Compares the replicas of a meta partition. It only reports: nothing is repaired.
+//! Compares the replicas of a meta partition. The autopilot replaces those that are certainly wrong.
 //!
 //! No node reads its counts or contents together with its index. So a difference counts only if it stays
 //! the same over many looks, between which the replicas catch up with each other.
 
 use crate::master::Master;
 use crate::master::compare::{Charges, Use};
+use crate::master::divergence::{compare, store};
 use crate::master::loading::load_meta_replica;
-use crate::model::{MetaPartition, PartitionKind, ScrubRun};
+use crate::model::{Divergence, MetaPartition, PartitionKind, ScrubRun};
 use crate::nodes::meta_dump::{DUMPS, Item, REPLICATED, Replica, Row};
 use crate::plan::capability::COMMIT_INDEX;
 use crate::plan::meta_scrub::{MetaScrubs, are_level, counts_differ, difference, next_partition};
@@ -30,7 +31,7 @@ const SUSPECTS_MAX: usize = 256;
 const CHARGED_BYTES: u64 = 4 << 20;
 
 /// How the replicas differ, or why they could not be compared.
-type Outcome = Result<Option<String>, String>;
+type Outcome = Result<Option<Divergence>, String>;
 
 /// Compares the next partition of a run. False: none is left.
 pub(super) async fn step(master: &Master, run: &ScrubRun, all: &mut MetaScrubs) -> bool {
@@ -40,11 +41,19 @@ pub(super) async fn step(master: &Master, run: &ScrubRun, all: &mut MetaScrubs) 
     let Some(mp) = next.filter(|_| master.mirror.get().is_none()) else { return false };
     let id = mp.partition_id;
     progress.next.0 = id.0 + 1;
-    let has_finding = known.iter().any(|it| it.partition == id);
+    let has_finding = known.iter().any(|it| it.partition == id) || mp.divergence.is_some();
     match (Examiner { master, mp: &mp }).compare(run, has_finding).await {
         Ok(found) => {
             progress.compared += 1;
-            all.note(&master.state(), id, found, master.env.wall().secs());
+            let text = found.as_ref().map(|it| it.text.clone());
+            all.note(&master.state(), id, text, master.env.wall().secs());
+            let recorded = match found {
+                Some(it) if !it.has_equal_counts => compare(master, id, None).await.map(drop),
+                found => store(master, &mp, found).await.map(drop),
+            };
+            if let Err(why) = recorded {
+                tracing::info!(partition = id.0, %why, "result of a meta scrub not recorded");
+            }
         }
         Err(why) => {
             (progress.skipped, progress.last_skip) =
@@ -76,6 +85,7 @@ impl Examiner<'_> {
         let replicas =
             Vec::from_iter(self.mp.hosts.iter().map(|host| Replica { env, host, port, partition }));
         match (self.contents(&replicas).await, counts) {
+            (Ok(Some(it)), Ok(Some(counted))) => Ok(Some(Divergence { text: it.text, ..counted })),
             (Ok(None) | Err(_), found @ Ok(Some(_))) => found,
             (Ok(None), counts) if has_finding => counts,
             (contents, _) => contents,
@@ -201,8 +211,19 @@ impl Examiner<'_> {
         });
         let more =
             (suspects.len() > 1).then(|| format!("at least {} more differ", suspects.len() - 1));
-        Ok(Some(format!("{item}: {}", Vec::from_iter(each.chain(more)).join("; "))))
+        let text = format!("{item}: {}", Vec::from_iter(each.chain(more)).join("; "));
+        let deviating = outvoted(versions, field).map(|at| replicas[at].host.to_owned());
+        let deviating = Vec::from_iter(deviating);
+        Ok(Some(Divergence { deviating, text, has_equal_counts: true, ..Divergence::default() }))
     }
+}
+
+/// The one version that differs from all others, which agree and have the item.
+fn outvoted(versions: &[Value], field: &str) -> Option<usize> {
+    let votes = |of: &Value| versions.iter().filter(|it| it[field] == of[field]).count();
+    let right = versions.iter().find(|it| !it.is_null() && votes(it) == versions.len() - 1);
+    let right = right.filter(|_| versions.len() > 2)?;
+    versions.iter().position(|it| it[field] != right[field])
 }
 
 fn differing_field(versions: &[Value]) -> Option<&'static str> {

@@ -1,6 +1,7 @@
 //! Compares a data replica that is not replaced with those that stay.
 
 use super::extents::{bytes_up_to, last_extent};
+use super::numbering;
 use super::survivors::{Survey, bytes};
 use super::target::Target;
 use super::verify::store;
@@ -61,6 +62,10 @@ pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
     }
     if proof.objection.is_none() {
         compare_sizes(target, &staying, &mut proof).await?;
+    }
+    // A new replica has got its counter with its verification.
+    if proof.objection.is_none() && mv.task == Task::Remove {
+        numbering::hand_over(target).await?;
     }
     store(target, Settling::default(), proof).await
 }

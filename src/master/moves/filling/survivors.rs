@@ -16,6 +16,7 @@ use crate::model::Phase;
 use crate::mutants::mutant;
 use crate::plan::moves::gate::{Proof, is_failing};
 use crate::plan::moves::settling::is_deferred;
+use crate::plan::origins::Origins;
 use crate::plan::overdue::Overdue;
 use crate::plan::reports::Reports;
 use crate::plan::waits::Reason;
@@ -201,24 +202,28 @@ impl<'a> Survey<'a> {
         self.needs_turn(extents).then(|| self.target.master.comparisons.long.acquire())?.await.ok()
     }
 
-    /// A host that has all of the extent and was not its source: the leaving one if possible.
-    fn witness(&self, extent: &Extent) -> Option<usize> {
+    /// A host that has all of the extent and is independent of its source: the leaving one if possible.
+    fn witness(&self, origins: &Origins, extent: &Extent) -> Option<usize> {
         let at = self
             .leaving()
             .into_iter()
             .chain(0..self.hosts.len())
             .find(|at| self.hosts[*at] != extent.source)?;
         // The first host's timer may have copied it instead of the source.
-        (at > 0 && self.listings[at].bytes(extent.id) == extent.bytes()).then_some(at)
+        let is_independent = at > 0 && !origins.may_be_related([&self.hosts[at], &extent.source]);
+        (is_independent && self.listings[at].bytes(extent.id) == extent.bytes()).then_some(at)
     }
 
     /// Strikes the extents that equal their witness and its CRC.
     async fn read_beside_witnesses(&self, open: &mut Vec<Extent>) -> Result<(), ApiError> {
         let (target, doubtful, all) = (self.target, self.doubtful(), bytes(open));
+        let (state, id) = (target.master.state(), target.mv.partition);
+        let Some(dp) = state.data_partitions.get(&id) else { return Ok(()) };
+        let origins = Origins::of(&state, &Overdue::with_last_copies(&state, id), dp);
         let mut done = 0;
         for (at, host) in self.hosts.iter().enumerate() {
-            let own =
-                open.iter().filter(|it| self.witness(it) == Some(at) && !doubtful.contains(&it.id));
+            let is_own = |it: &&Extent| self.witness(&origins, it) == Some(at);
+            let own = open.iter().filter(is_own).filter(|it| !doubtful.contains(&it.id));
             for piece in pieces(&Vec::from_iter(own.cloned())) {
                 let spans = Vec::from_iter(piece.iter().flat_map(Span::all_of));
                 let hosts = [target.addr().to_owned(), host.clone()];

@@ -4,7 +4,7 @@
 use super::target::Target;
 use super::untouched::untouched;
 use super::verify_bytes::first_difference;
-use super::{appends, survivors};
+use super::{appends, numbering, survivors};
 use crate::env::Mono;
 use crate::master::compare::Difference;
 use crate::model::{Baseline, Duty, Evidence, Move, Record, Task};
@@ -40,6 +40,10 @@ async fn prove_and_wait(target: Target<'_>) -> Result<Reached, ApiError> {
             Ok(proven) => proven,
             Err(flaw) => return Ok(Reached::Flawed(ApiError::internal(flaw))),
         };
+        if numbering::hand_over(target).await? {
+            // The counter is not synced either.
+            target.remember(|it| it.is_empty = false);
+        }
         if has_restarted(target_started, target.started()) {
             return Err(ApiError::internal(format!("{to} restarted during the comparison")));
         }

@@ -1,32 +1,34 @@
-//! Proves that a new meta replica is complete. Its raft snapshot has all contents, so it is once it
-//! has stored and applied as much as the others had. At equal applied indexes its counts must be theirs too.
+//! Proves that a new meta replica is complete. Its raft snapshot has all contents of the leader, so it is once
+//! it has stored and applied as much as the others had, and agrees with a right one.
 
 use crate::master::Master;
+use crate::master::divergence::{Comparison, compare, disputed, receives_snapshot};
 use crate::master::loading::load_meta_replica as load;
-use crate::model::{Evidence, Move};
+use crate::model::{Evidence, Move, Phase};
 use crate::mutants::mutant;
 use crate::plan::moves::Reached;
+use crate::quorum::Quorum;
 use crate::wire::reply::ApiError;
-use crate::wire::report::MetaPartitionLoadResponse as Loaded;
 use futures::future::try_join_all;
 use std::time::Duration;
 
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 /// Looks at a replica that has not caught up, before the step counts as failed for now.
 const WAITS_MAX: u32 = 12;
-/// Looks for a moment at which the counts can be compared. A node does not read them together with its
-/// index, so only as many mismatches in a row are real.
-const COUNTS_MAX: u32 = 3;
 
 pub(crate) async fn verify(
     master: &Master,
     mv: &Move,
     from: &[String],
 ) -> Result<Reached, ApiError> {
+    let verified = Reached::Verified { evidence: Evidence::AppliedIndex, bytes_read: 0 };
+    if mv.phase == Phase::Leaving {
+        return compare_old(master, mv, None).await.map(|_| verified);
+    }
     let to = &mv.to.addr;
-    let old = || try_join_all(from.iter().map(|host| load(master, mv.partition, host)));
+    let old = try_join_all(from.iter().map(|host| load(master, mv.partition, host)));
     // The joining of the new member is an entry, so no complete replica is at index 0.
-    let wanted = old().await?.iter().map(|it| it.apply_id).fold(1, u64::max);
+    let wanted = old.await?.iter().map(|it| it.apply_id).fold(1, u64::max);
     let mut waits = 0;
     while !mutant!("an empty meta replica counts as complete") {
         let new = load(master, mv.partition, to).await?;
@@ -49,22 +51,44 @@ pub(crate) async fn verify(
         }
         master.env.sleep(LOOK_AGAIN).await;
     }
-    let counts = |it: &Loaded| (it.inode_count, it.dentry_count);
-    for look in 1..=COUNTS_MAX {
-        let (new, old) = (load(master, mv.partition, to).await?, old().await?);
-        let level: Vec<&Loaded> = old.iter().filter(|it| it.apply_id == new.apply_id).collect();
-        // A busy partition has no such moment. The snapshot may be of any host.
-        if level.len() < old.len() || level.iter().any(|it| counts(it) == counts(&new)) {
-            break;
-        } else if look == COUNTS_MAX {
-            let (ours, theirs) = (counts(&new), counts(&old[0]));
-            let why = format!(
-                "at index {}, {to} has {ours:?} inodes and dentries, but {} has {theirs:?}",
-                new.apply_id, from[0]
-            );
-            return Ok(Reached::Flawed(ApiError::internal(why)));
-        }
-        master.env.sleep(LOOK_AGAIN).await;
+    let skips_comparison = [
+        mutant!("any meta replica is right"),
+        mutant!("an empty meta replica counts as complete"),
+        mutant!("a meta snapshot is stored at once"),
+    ];
+    if skips_comparison.contains(&true) {
+        return Ok(verified);
     }
-    Ok(Reached::Verified { evidence: Evidence::AppliedIndex, bytes_read: 0 })
+    let compared = compare_old(master, mv, Some(to)).await?;
+    match compared.has_right_copy() {
+        Some(true) => Ok(verified),
+        Some(false) if compared.partition.is_disputed() => {
+            Ok(Reached::Flawed(disputed(&compared.partition)))
+        }
+        Some(false) => Ok(Reached::Flawed(ApiError::internal(format!(
+            "{to} has other numbers of inodes and dentries than the correct replicas"
+        )))),
+        None => Err(ApiError::internal(format!("{to} could not be compared yet"))),
+    }
+}
+
+/// Compares so many of the old replicas that one of them has each committed entry.
+async fn compare_old(
+    master: &Master,
+    mv: &Move,
+    copy: Option<&str>,
+) -> Result<Comparison, ApiError> {
+    let compared = compare(master, mv.partition, copy).await?;
+    // The removal may change the leader.
+    if let Some(host) = compared.receiving.as_ref().filter(|it| **it != mv.from) {
+        return Err(receives_snapshot(host));
+    }
+    let old = compared.partition.hosts.iter().filter(|it| Some(it.as_str()) != copy).count();
+    if !Quorum::new(compared.compared(), old).has_every_commit() {
+        let count = compared.compared();
+        return Err(ApiError::internal(format!(
+            "only {count} of {old} replicas could be compared"
+        )));
+    }
+    Ok(compared)
 }

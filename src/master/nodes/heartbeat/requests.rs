@@ -8,6 +8,7 @@ use crate::model::{DataNode, PartitionKind, Quota, UidLimit, Volume};
 use crate::mutants::mutant;
 use crate::nodes::encode;
 use crate::plan::backups;
+use crate::plan::readdressed::may_lack_replicas;
 use crate::plan::usage_limits;
 use crate::state::State;
 use crate::wire::request::{
@@ -65,10 +66,17 @@ impl<'a> Heartbeats<'a> {
         let common = self.data.get_or_insert_with(|| data_heartbeat(master, state));
         let Some(node) = state.data_node_by_addr(addr) else { return encode(common) };
         let holds =
-            self.backup_holders.get_or_insert_with(|| backups::holders(state)).contains(addr);
+            self.backup_holders.get_or_insert_with(|| backups::holders(state)).contains(addr)
+                || may_have_set_aside(master, addr);
         let alike = (node.zone_name.clone(), node.decommissioned_disks.to_vec(), holds);
         self.encoded.entry(alike).or_insert_with(|| for_node(state, node, holds, common)).clone()
     }
+}
+
+/// A replica that a starting node has found on another path than the recorded one is a backup now.
+pub(crate) fn may_have_set_aside(master: &Master, addr: &str) -> bool {
+    let moment = master.moment();
+    may_lack_replicas(&moment.view(&master.live().reports), PartitionKind::Data, addr)
 }
 
 /// The heartbeat with what concerns a node's disks and its zone.
@@ -121,7 +129,13 @@ fn data_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
         true => backups::HELD_FOR,
         false => state.settings.effective_dp_backup_time_out(),
     };
+    // A data node ignores an empty list, and would keep the last ban. No volume has an empty name.
+    let mut forbidden_vols = names(state, |v| v.forbidden);
+    if forbidden_vols.is_empty() && !mutant!("the last ban is lifted by an empty list") {
+        forbidden_vols.push(String::new());
+    }
     HeartBeatRequest {
+        forbidden_vols,
         enable_disk_qos: state.settings.disk_qos_enable,
         vol_dp_repair_block_size: Some(unusual.map(|(name, size)| (name.clone(), size)).collect()),
         dp_backup_timeout: duration::to_text(backup_timeout.as_nanos() as i64),

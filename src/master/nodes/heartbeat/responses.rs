@@ -6,18 +6,16 @@
 
 use crate::features::hooks;
 use crate::go::json;
-use crate::ids::{PartitionId, VolumeId};
 use crate::limits;
 use crate::master::Master;
-use crate::master::checks::split;
 use crate::master::cleanup::reported;
 use crate::master::fresh::of_visitor;
+use crate::master::inode_ranges::tell_end;
 use crate::master::live::Live;
 use crate::master::loading::data_partition_loaded;
 use crate::master::register::{move_data_node, move_meta_node};
 use crate::master::reported::record_reported;
 use crate::master::standby::{Heard, NO_PARTITION};
-use crate::master::volume::volume_name;
 use crate::model::PartitionKind;
 use crate::mutants::mutant;
 use crate::observe::ALWAYS;
@@ -28,9 +26,8 @@ use crate::plan::meta_partition::Split;
 use crate::plan::reports::{self, Change, Repeats};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
-use crate::wire::report::{Incoming, PostedHeartbeat, Response};
-use crate::wire::request::UpdateMetaPartitionRequest;
-use crate::wire::task::{Subject, status};
+use crate::wire::report::{DISK_PATH_BYTES_MAX, DISKS_MAX, Incoming, PostedHeartbeat, Response};
+use crate::wire::task::status;
 
 /// Reads what a node posts, but for reports of replicas that say the same as before.
 ///
@@ -91,6 +88,12 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
     };
     let moment = master.moment();
     let Applied { changes, is_first } = match response {
+        Response::DataNodeHeartbeat(heartbeat) if heartbeat.exceeds_limits() => {
+            return tracing::warn!(
+                node = addr,
+                "ignoring a report with more than {DISKS_MAX} disks, or a path of more than {DISK_PATH_BYTES_MAX} bytes"
+            );
+        }
         Response::DataNodeHeartbeat(heartbeat) => {
             let kind = PartitionKind::Data;
             apply_dated(master, &moment, (kind, addr, task.send_time), |moment, live| {
@@ -212,14 +215,15 @@ async fn carry_out(master: &Master, change: Change) -> Result<(), ApiError> {
     match change {
         // The node may know better than the records of a backup.
         Change::MetaEnd { .. } | Change::Split { .. } if master.is_restored() => Ok(()),
-        Change::MetaEnd { volume, partition, end, leader } => {
-            if let Some(leader) = leader {
-                tell_end(master, &leader, volume, partition, end);
+        Change::MetaEnd { volume, partition, end, via } => {
+            if let Some(host) = via {
+                tell_end(master, &host, volume, partition, end);
             }
             Ok(())
         }
         Change::Split { volume, partition, end } => {
-            split(master, volume, Split { partition, end, needs_leader: false }).await
+            master.live().checks.want_split(volume, Split { partition, end });
+            Ok(())
         }
         Change::DataNodeZone { addr, zone } => move_data_node(master, &addr, &zone).await,
         Change::MetaNodeZone { addr, zone } => move_meta_node(master, &addr, &zone).await,
@@ -236,22 +240,4 @@ async fn carry_out(master: &Master, change: Change) -> Result<(), ApiError> {
         // Views are built from the reports when they are due.
         Change::DataPartition(_) | Change::MetaPartition(_) => Ok(()),
     }
-}
-
-/// Tells the leader of a meta partition where its range ends (0x43).
-pub(crate) fn tell_end(
-    master: &Master,
-    leader: &str,
-    volume: VolumeId,
-    partition: PartitionId,
-    end: u64,
-) {
-    let vol_name = volume_name(master, volume);
-    let request = UpdateMetaPartitionRequest { partition_id: partition, vol_name, start: 0, end };
-    master.enqueue(
-        leader,
-        Opcode::UPDATE_META_PARTITION,
-        Subject::MetaPartition(partition),
-        request,
-    );
 }

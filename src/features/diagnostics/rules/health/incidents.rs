@@ -46,6 +46,8 @@ struct Triage<'a> {
 pub(crate) fn of(cx: Context<'_>, symptoms: Vec<Symptom>) -> Vec<Incident> {
     let mut it = Triage { cx, symptoms, incidents: Vec::new() };
     it.plain("MASTER_STANDBY", |code, _| cold_start::is_effect(code) || code == cold_start::CODE);
+    // The records may name hosts that partitions have left, so their losses are not known to be real.
+    it.plain("RESTORED", |code, _| code.starts_with("PARTITION_") || code == "VOLUME_NO_WRITES");
     if it.cases(cold_start::CODE).next().is_some() {
         it.plain(cold_start::CODE, |code, _| {
             cold_start::is_effect(code) || code.starts_with("AUTOPILOT_")
@@ -197,10 +199,14 @@ fn effect_of(code: &str) -> &'static str {
         "VOLUME_OLD_CLIENT" => "what these clients write is lost, although fsync succeeds",
         "DATA_CORRUPT" => "reads of these extents may return wrong bytes",
         "META_REPLICAS_DIFFER" => "files may vanish or change while the wrong replica leads",
+        "META_RANGE_OVERRUN" => "files with these inode numbers may be unreadable or mixed up",
         "FLASH_NODE_DOWN" | "FLASH_GROUP_DOWN" => "more reads miss the cache",
         "LC_NODE_DOWN" => "files neither expire nor change their storage class",
         "CERTIFICATE_EXPIRED" => "clients that verify it cannot connect",
-        "RESTORED" | "REPLICA_UNRECORDED" | "MASTER_STANDBY" | "NODE_WRONG_ID" | "NODE_FROZEN"
+        "RESTORED" => {
+            "running mounts keep working; volumes that have changed since the backup cannot be mounted"
+        }
+        "REPLICA_UNRECORDED" | "MASTER_STANDBY" | "NODE_WRONG_ID" | "NODE_FROZEN"
         | "MOVE_WAITS" => "",
         _ => "none on clients so far",
     }

@@ -5,6 +5,7 @@ use crate::model::FindingKind;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
 use crate::plan::corrupt::Corrupt;
+use crate::plan::meta_partition::overrun;
 use crate::plan::meta_scrub::MetaScrubs;
 use crate::plan::overdue::{Cause, Overdue};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use std::time::Duration;
 /// A scrub that has been due for longer is named.
 const OVERDUE_AFTER: Duration = Duration::from_secs(3_600);
 
-pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 6] {
+pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 7] {
     let age = |since: i64| {
         Duration::from_secs(
             u64::try_from(cluster.wall_secs.saturating_sub(since)).unwrap_or_default(),
@@ -40,8 +41,23 @@ pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 6] {
         corrupt.add(format!("partition {id}: {it}"), Some(age(it.since)));
     }
     let mut meta = Cases::default();
-    for it in MetaScrubs::of(cluster.state).findings(cluster.state, None) {
-        meta.add(format!("meta partition {}: {}", it.partition, it.text), Some(age(it.since)));
+    let scrubbed = MetaScrubs::of(cluster.state).findings(cluster.state, None);
+    let mut overruns = Cases::default();
+    for (id, mp) in &cluster.state.meta_partitions {
+        let finding = scrubbed.iter().find(|it| it.partition == *id);
+        if let Some(it) = &mp.divergence {
+            let wrong = match &it.deviating[..] {
+                [] => "it is unclear which is correct".to_owned(),
+                hosts => format!("wrong: {}", hosts.join(", ")),
+            };
+            meta.add(format!("meta partition {id}: {}; {wrong}", it.text), Some(age(it.since)));
+        } else if let Some(it) = finding {
+            meta.add(format!("meta partition {id}: {}", it.text), Some(age(it.since)));
+        }
+        if let Some(inode) = overrun(cluster.reports, mp) {
+            let text = format!("meta partition {id}: inode {inode} is beyond its end {}", mp.end);
+            overruns.add(text, None);
+        }
     }
     [
         corrupt.problem(
@@ -54,7 +70,13 @@ pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 6] {
             "META_REPLICAS_DIFFER",
             Severity::Error,
             "meta partitions whose replicas differ",
-            "they are not repaired automatically: replace the wrong replica, then scrub again (docs/operating/scrub.md)",
+            "the heal duty replaces a replica that is known to be wrong; otherwise remove the wrong one with --force. Then scrub again (docs/operating/scrub.md)",
+        ),
+        overruns.problem(
+            "META_RANGE_OVERRUN",
+            Severity::Error,
+            "meta partitions that have given out inodes of the next partition",
+            "files with those inode numbers may show another file's contents: restore them (docs/operating/scrub.md)",
         ),
         certain.problem(
             "REPLICA_DAMAGED",

@@ -1,0 +1,55 @@
+//! The gate for one meta replica. No node keeps a backup of it, so its removal is final.
+
+use super::{Basis, Permit, Proof, Refusal, is_forced};
+use crate::cluster::Cluster;
+use crate::life::Life;
+use crate::model::{MetaPartition, Move};
+use crate::moves::meta::allowed::majority_is_left;
+use crate::moves::movable::is_relieved;
+use crate::mutants::mutant;
+use crate::partition::life;
+use crate::wire::reply::ApiError;
+
+/// # Errors
+/// The replica on `addr` has to stay.
+pub fn permit_meta(
+    cluster: &Cluster<'_>,
+    mp: &MetaPartition,
+    addr: &str,
+    basis: Basis<'_>,
+) -> Result<Permit, Refusal> {
+    if mp.has_host(addr) || !matches!(basis, Basis::Rollback) {
+        majority_is_left(cluster, mp, addr).map_err(Refusal::Needed)?;
+    }
+    if let Basis::Move(mv) = basis
+        && mp.has_host(addr)
+        && !is_forced(mv)
+        && !mutant!("any meta replica is right")
+    {
+        check_move(cluster, mp, mv)?;
+    }
+    Ok(Permit(addr.to_owned()))
+}
+
+fn check_move(cluster: &Cluster<'_>, mp: &MetaPartition, mv: &Move) -> Result<(), Refusal> {
+    let from = &mv.from;
+    let is_readable = life(cluster, mp, from) == Life::Live;
+    if is_readable && !mv.extra.part::<Proof>().is_made {
+        return Err(Refusal::Uncompared);
+    }
+    if mp.divergence.is_none() || mp.deviates(from) {
+        return Ok(());
+    }
+    // A verified copy takes over the vote of a right replica. Without one, a live right replica stays, or the
+    // wrong ones would gain on those that are left. A dead one has no vote, and is needed only if it is the last.
+    let has_right_heir = mp.hosts.iter().any(|host| host != from && !mp.deviates(host));
+    if !mp.is_disputed() && has_right_heir && (is_relieved(mv) || !is_readable) {
+        return Ok(());
+    }
+    let why = format!(
+        "the replicas of meta partition {} differ, and {from} may have the correct contents",
+        mp.partition_id
+    );
+    let remedy = "see cfs-master ctl health; to remove it anyway: cfs-master ctl partition remove-replica --meta --force";
+    Err(Refusal::OnlyVersion(ApiError::internal(why).more(remedy)))
+}
