@@ -73,7 +73,7 @@ fn every_key_of_the_configuration_has_its_meaning() {
     assert_eq!(config.monitor_push_addr, "http://127.0.0.9/push");
 
     assert_eq!((config.volume_force_deletion, config.volume_deletion_dentry_threshold), (false, 7));
-    assert!(!config.enable_direct_delete_volume);
+    assert_eq!(config.enable_direct_delete_volume, Some(false));
     assert!(
         config.raft_partition_can_use_different_port
             && !config.allow_multiple_replicas_on_same_machine

@@ -83,7 +83,8 @@ pub fn execute(options: &Options) -> Finished {
             let history = History::default();
             *inside.lock().expect("lock") = Some((world.clone(), history.clone()));
             // The times in a compressed backup would decide its length, and with it the run (G8).
-            let always = ["backup_compression".to_owned()];
+            // Each node of a new cluster is told all ids that lost masters may have given.
+            let always = ["backup_compression", "ids_since_backup_max"].map(str::to_owned);
             cfs_master::limits::chosen::set([&drawn.limits[..], &always].concat());
             let ended = match (drawn.profile, drawn.disaster) {
                 (_, Some(kind)) => {

@@ -13,6 +13,7 @@ pub mod desk;
 mod dithering;
 mod drains;
 mod growth;
+mod hazards;
 mod incidents;
 mod meta_drains;
 mod mishaps;
@@ -135,6 +136,7 @@ impl Desk {
             Chore::SlowDown => self.slow_down().await,
             Chore::TellOutage => self.tell_outage().await,
             Chore::Overload => self.overload().await,
+            Chore::Hazard => self.meet_hazard().await,
             Chore::Planned => self.work_as_planned().await,
         }
     }

@@ -34,8 +34,12 @@ impl Desk {
         self.task_is("freezeDone").await?;
         let frozen = &empty[..empty.len() - kept];
         let refilled = *self.stream.pick(&empty);
-        let report = self.stream.pick(&[json!({"InodeCnt": 1}), json!({"DentryCnt": 1})]).clone();
-        self.replicas_report(Kind::Meta, refilled, &report);
+        match self.stream.below(3) {
+            0 => self.replicas_report(Kind::Meta, refilled, &json!({"InodeCnt": 1})),
+            1 => self.replicas_report(Kind::Meta, refilled, &json!({"DentryCnt": 1})),
+            // No report counts uploads.
+            _ => drop(self.fleet().add_names(refilled, 0, 1)),
+        }
         self.pass(REPORTED_WITHIN).await?;
         self.order(&format!("/metaPartition/cleanEmpty?name={VOLUME}")).await?;
         self.task_is("backupDone").await?;
@@ -47,6 +51,7 @@ impl Desk {
                 && ids.iter().all(|id| held.get(id).is_some_and(|it| it.len() == 3)),
             format!("exactly {ids:?} stay: {held:?}"),
         )?;
+        self.fleet().remove_names(refilled);
         self.delete(VOLUME).await
     }
 

@@ -143,6 +143,23 @@ impl Desk {
         self.observer.planning.waits.open.iter().any(|it| it.0 == *work)
     }
 
+    /// T15.
+    fn has_whole_namespace(&self) -> Judged {
+        if let Some(id) = self.fleet().lost_names() {
+            let text =
+                format!("no replica of meta partition {id} has all its dentries and uploads");
+            return Err(Violation::new("T15", text));
+        }
+        let mut all = self.state().meta_partitions.values();
+        match all.find(|it| self.fleet().last_inode(it.partition_id.0) > Some(it.end)) {
+            Some(it) => Err(Violation::new(
+                "T15",
+                format!("meta partition {} has given out inodes of the next one", it.partition_id),
+            )),
+            None => Ok(()),
+        }
+    }
+
     /// T4.
     pub fn agrees(&self) -> Judged {
         Agreement::of(self.state(), self.fleet(), &[], &self.observer.planning.waits).verdict()
@@ -160,6 +177,7 @@ impl Desk {
             if let Some(breach) = cluster.fleet().breaches().first() {
                 return Err(Violation::new("T3", format!("{}: {}", breach.node, breach.what)));
             }
+            self.has_whole_namespace()?;
             for (host, addr) in cluster.nodes() {
                 let world = cluster.world();
                 self.past.note(addr, world.is_up(*host) && !world.is_paused(*host));

@@ -37,6 +37,7 @@ pub enum Chore {
     TellOutage,
     Planned,
     Overload,
+    Hazard,
 }
 
 impl Chore {
@@ -88,11 +89,12 @@ impl Chore {
             TellOutage => "O16",
             Planned => "O17",
             Overload => "O19",
+            Hazard => "O21",
         }
     }
 }
 
-/// Planned work for seeds that end in 36 or 86, and overload for 56. Otherwise chores, or in a quarter of the runs a disaster.
+/// Planned work for seeds that end in 36 or 86, overload for 56, and hazards for 42. Otherwise chores, or in a quarter of the runs a disaster.
 pub fn draw(seed: u64) -> Options {
     use Disaster::*;
     if seed % 50 == 36 {
@@ -100,6 +102,9 @@ pub fn draw(seed: u64) -> Options {
     }
     if seed % 100 == 56 {
         return of_overload(seed);
+    }
+    if seed % 100 == 42 {
+        return of_hazards(seed);
     }
     let (mut options, mut stream) = (of_chores(seed), Stream::new(seed, &["options", "disaster"]));
     if stream.chance(250) {
@@ -145,6 +150,19 @@ fn of_overload(seed: u64) -> Options {
         hdd_nodes: 0,
         limits: vec!["http_body_bytes_free".to_owned()],
         config: config.as_object().cloned().unwrap_or_default(),
+        ..of_planned_work(seed)
+    }
+}
+
+/// The masters have their default configuration.
+fn of_hazards(seed: u64) -> Options {
+    let mut stream = Stream::new(seed, &["options", "hazards"]);
+    Options {
+        steps: (1..=CHORES).map(|n| step_of(n, Chore::Hazard, &mut stream)).collect(),
+        data_nodes: stream.range(4, 5) as usize,
+        hdd_nodes: 0,
+        meta_nodes: 5,
+        config: [("enableDirectDeleteVol".to_owned(), json!(null))].into_iter().collect(),
         ..of_planned_work(seed)
     }
 }

@@ -249,10 +249,13 @@ impl Cluster {
             "role": "master", "ip": master_ip(n), "bindIp": true, "listen": "17010", "id": self.id(n).to_string(), "peers": peers.join(","),
             "retainLogs": self.inner.retain_logs.to_string(), "walDir": LOG_DIR, "storeDir": STATE_DIR, "clusterName": "sim",
             "metaNodeReservedMem": "67108864", "enableSnapshot": true, "faultDomain": self.inner.domains,
+            // Without the key, it depends on the meta nodes' responses whether a deletion waits.
+            "enableDirectDeleteVol": true,
         });
         let keys = config.as_object_mut().expect("an object");
         keys.extend(self.inner.config.clone());
         keys.extend(self.inner.overrides.lock().expect("lock").clone());
+        keys.retain(|_, value| !value.is_null());
         config.to_string()
     }
 
