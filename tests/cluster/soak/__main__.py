@@ -19,6 +19,7 @@ from typing import TypeVar
 from ..processes import Programs
 from ..verdict import require, say
 from .archive import Archive
+from .changes import CHANGES, Changes, delete_and_undo
 from .counts import COUNT_CHANGE, change_counts
 from .damage import JOINT_LOSS, ROT, Damage
 from .faults import Faults
@@ -37,7 +38,7 @@ QUIET_WITHIN_S = 180
 CLIENT_GIVES_UP_WITHIN_S = 1800
 # A run of so many minutes fails unless each of these has occurred.
 ALL_EVENTS_MINUTES = 10
-EVENTS = (JOINT_LOSS, ROT, LONG_OPEN, COUNT_CHANGE)
+EVENTS = (JOINT_LOSS, ROT, LONG_OPEN, COUNT_CHANGE, *CHANGES)
 W = TypeVar("W", bound=Worker)
 
 
@@ -82,6 +83,7 @@ class Soak:
         until(
             self._is_quiet, max(QUIET_WITHIN_S, began + options.settle * 60 - time.monotonic()), 10
         )
+        delete_and_undo(self.lab)
         self._read_back()
         self._judge()
 
@@ -106,6 +108,7 @@ class Soak:
         lanes = [
             spawn(lambda: faults.deal(faults.long(), dice("long"), (5, 15), 75)),
             spawn(lambda: faults.deal(faults.brief(), dice("brief"), (20, 60), 45)),
+            spawn(lambda: faults.deal(Changes(faults).deck(), dice("changes"), (5, 20), 60)),
         ]
         time.sleep(max(0, end - time.monotonic()))
         faults.calm.set()

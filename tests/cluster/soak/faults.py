@@ -90,7 +90,7 @@ class Faults:
         return all(time.monotonic() - it.restarted_at > APART_S for it in others)
 
     @contextlib.contextmanager
-    def _victim(
+    def victim(
         self, candidates: list[Node], fault: str, stops: bool = True, is_lasting: bool = False
     ) -> Iterator[tuple[Node | None, Callable[[], None]]]:
         """The first candidate that may stop. No other fault begins until the body says `struck`."""
@@ -125,7 +125,7 @@ class Faults:
         found = [it for it in self.lab.nodes if it.kind == kind and not it.is_gone]
         return dice.sample(found, len(found))
 
-    def _holders(self, kind: str, dice: Dice) -> list[Node]:
+    def holders(self, kind: str, dice: Dice) -> list[Node]:
         return [it for it in self._pick(kind, dice) if not it.fault and self.lab.held(it)]
 
     def _thaw(self, node: Node) -> None:
@@ -138,7 +138,7 @@ class Faults:
             node.is_back()
 
     def _outage(self, candidates: list[Node], how: str, seconds: int) -> None:
-        with self._victim(candidates, f"{how}, {seconds} s") as (node, struck):
+        with self.victim(candidates, f"{how}, {seconds} s") as (node, struck):
             if not node:
                 return
             if how in ("kill", "freeze"):
@@ -205,8 +205,8 @@ class Faults:
             say(f"{node.addr} needs no more healing after {time.monotonic() - began:.0f} s")
 
     def death(self, kind: str, dice: Dice) -> None:
-        holders = self._holders(kind, dice)
-        with self._victim(holders, f"death of a {kind} node", is_lasting=True) as (node, struck):
+        holders = self.holders(kind, dice)
+        with self.victim(holders, f"death of a {kind} node", is_lasting=True) as (node, struck):
             if node:
                 node.kill()
                 node.is_gone = node.may_heal = True
@@ -218,7 +218,7 @@ class Faults:
         """Returns with its old replicas once some or all have been replaced."""
         is_killed, is_early = dice.random() < 0.5, dice.random() < 0.5
         fault = f"return of a {kind} node, killed {is_killed}, early {is_early}"
-        with self._victim(self._holders(kind, dice), fault, is_lasting=True) as (node, struck):
+        with self.victim(self.holders(kind, dice), fault, is_lasting=True) as (node, struck):
             if not node:
                 return
             node.kill() if is_killed else node.send(signal.SIGSTOP)
@@ -246,7 +246,7 @@ class Faults:
 
     def power_loss(self, dice: Dice) -> None:
         """Undoes overwrites of partitions that the other two hosts can decide about."""
-        with self._victim(self._holders("data", dice), "power loss") as (node, _):
+        with self.victim(self.holders("data", dice), "power loss") as (node, _):
             if not node:
                 return
             # No other fault begins until the scrub that follows is over.
@@ -287,8 +287,8 @@ class Faults:
         return dice.choice(disks) if disks else None
 
     def bad_disk(self, how: str, dice: Dice) -> None:
-        whole = [it for it in self._holders("data", dice) if not it.broken]
-        with self._victim(whole, f"{how} a disk", is_lasting=True) as (node, struck):
+        whole = [it for it in self.holders("data", dice) if not it.broken]
+        with self.victim(whole, f"{how} a disk", is_lasting=True) as (node, struck):
             if not node or not (disk := self._used_disk(node, dice)):
                 return
             node.may_heal = node.has_lost_disk = True
@@ -310,7 +310,7 @@ class Faults:
     def drain(self, kind: str, dice: Dice) -> None:
         style = dice.choice(["undrain", "finish", "disk"] if kind == "data" else ["finish"])
         fault = f"drain of a {kind} node, {style}"
-        with self._victim(self._holders(kind, dice), fault, stops=False) as (node, struck):
+        with self.victim(self.holders(kind, dice), fault, stops=False) as (node, struck):
             struck()
             if not node:
                 return
@@ -352,7 +352,7 @@ class Faults:
 
     def ballast(self, share: float, dice: Dice) -> None:
         """Allocates a large file without writing it: work for `space` or `balance`."""
-        disks = [self._used_disk(it, dice) for it in self._holders("data", dice)]
+        disks = [self._used_disk(it, dice) for it in self.holders("data", dice)]
         if disk := next(filter(None, disks), None):
             count("faults", "ballast")
             with contextlib.suppress(OSError), (disk / "ballast").open("w") as file:

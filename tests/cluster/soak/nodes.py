@@ -48,6 +48,7 @@ class Node:
         self.addr, self.status = f"{self.ip}:{PORTS[kind]}", f"{self.ip}:{18000 + serial}"
         self.gid, self.home, self.images = 50000 + serial, root / self.ip, root / "images"
         self.disks = [self.home / "d0", self.home / "d1"] if kind == "data" else []
+        self.image_of = {disk: self.images / f"{self.ip}-{disk.name}" for disk in self.disks}
         self.process: subprocess.Popen[bytes] | None = None
         self.fault = ""  # The one that owns it.
         self.is_gone = False  # For good.
@@ -63,7 +64,7 @@ class Node:
             self.format(disk)
 
     def format(self, disk: Path) -> None:
-        image = self.images / f"{self.ip}-{disk.name}"
+        image = self.image_of[disk]
         if image.exists():
             shell("umount", "--lazy", disk)
             image.unlink()
@@ -74,6 +75,16 @@ class Node:
         lazy = "-E", "lazy_itable_init=1,nodiscard"
         shell("mkfs.ext4", "-q", "-m0", "-N", "60000", *features, *lazy, image)
         shell("mount", "-o", "loop,noinit_itable,discard", image, disk)
+
+    def remount(self, paths: list[Path]) -> None:
+        """Mounts the disks of a node that is down at these paths."""
+        images = [self.image_of[disk] for disk in self.disks]
+        for disk in self.disks:
+            shell("umount", "--lazy", disk)
+        for image, path in zip(images, paths, strict=True):
+            path.mkdir(exist_ok=True)
+            shell("mount", "-o", "loop,noinit_itable,discard", image, path)
+        self.disks, self.image_of = paths, dict(zip(paths, images, strict=True))
 
     def break_disk(self, disk: Path) -> None:
         """Every access fails with EIO from now on."""
@@ -86,11 +97,13 @@ class Node:
         disks = [disk for disk in self.disks if disk not in self.broken]
         return [it for disk in disks for it in disk.glob(f"datapartition_{partition}_*[0-9]")]
 
-    def start(self) -> None:
+    def start(self, ip: str = "") -> None:
+        """`ip`: a storage node takes this address instead of its own."""
         program = self.programs.server(self.addr, self.kind == "master")
         if self.down_since:
             self.restarted_at = time.monotonic()
-        self.process = launch(program, self.home, self._config(), self.gid)
+        config = self._config() | ({"localIP": ip} if ip else {})
+        self.process = launch(program, self.home, config, self.gid)
         self.is_back()
 
     def kill(self) -> None:
