@@ -291,6 +291,11 @@ impl Config {
         Ok((config, r.into_warnings()))
     }
 
+    /// Nodes are to keep versions of files. One that starts without being told so drops the older ones.
+    pub fn has_snapshots(&self, state: &crate::state::State) -> bool {
+        self.enable_snapshot || state.version_lists.values().any(|it| it.versions.len() > 1)
+    }
+
     /// Every key that a file may have.
     pub fn keys() -> BTreeSet<&'static str> {
         let r = Reader::new("", SMALLEST).expect("an object");
@@ -327,7 +332,7 @@ impl Config {
                 "a CA certificate (PEM) for verifying auth nodes, because authNodeEnableHTTPS is true",
             ));
         }
-        let tick_ms = r.fraction("tickInterval", -1.0)?;
+        let tick_ms = r.decimal("tickInterval", -1.0)?;
         let tick_floor = TICK_INTERVAL_FLOOR.as_millis() as f64;
         if r.has("tickInterval") && tick_ms <= tick_floor {
             r.warn(
@@ -335,7 +340,7 @@ impl Config {
                 format!("expected more than {tick_floor} ms, found {tick_ms}; the default is used"),
             );
         }
-        let election_tick = r.fraction("electionTick", -1.0)?;
+        let election_tick = r.decimal("electionTick", -1.0)?;
         if r.has("electionTick") && election_tick < 4.0 {
             r.warn(
                 "electionTick",
@@ -600,6 +605,21 @@ mod tests {
             "role": "master", "clusterName": "c", "id": "1", "ip": "127.0.0.1", "listen": "17010",
             "peers": "1:127.0.0.1:17010,2:127.0.0.2:17010", "walDir": "/w", "storeDir": "/s",
         })
+    }
+
+    #[test]
+    fn values_that_are_not_read_as_meant_get_a_warning() {
+        let keys = |warnings: Vec<Warning>| Vec::from_iter(warnings.into_iter().map(|it| it.key));
+        for (key, value) in [
+            ("storeDir", json!("./master/store")),
+            ("walDir", json!("wal")),
+            ("metaNodeMemoryHighPer", json!(75)),
+        ] {
+            assert_eq!(keys(parse(json!({key: value})).unwrap().1), [key]);
+        }
+        let twice =
+            minimal().to_string().replacen('{', r#"{"retainLogs":100,"retainLogs":200,"#, 1);
+        assert_eq!(keys(Config::parse("m.json", &twice).unwrap().1), ["retainLogs"]);
     }
 
     fn parse(changes: Value) -> Result<(Config, Vec<Warning>), ConfigError> {

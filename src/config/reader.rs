@@ -243,16 +243,20 @@ impl<'a> Reader<'a> {
         Ok(path)
     }
 
-    /// A fraction; a text that is no number stops the start.
+    /// A share of a whole.
     pub(super) fn fraction(&self, key: &'static str, default: f64) -> Result<f64, ConfigError> {
+        let number = self.decimal(key, default)?;
+        if !(0.0..=1.0).contains(&number) {
+            self.warn(key, format!("{number} is no fraction: write 0.75 for 75 %"));
+        }
+        Ok(number)
+    }
+
+    /// A text that is no number stops the start.
+    pub(super) fn decimal(&self, key: &'static str, default: f64) -> Result<f64, ConfigError> {
         let Some(text) = self.text(key) else { return Ok(default) };
         match text.parse() {
-            Ok(number) if f64::is_finite(number) => {
-                if !(0.0..=1.0).contains(&number) {
-                    self.warn(key, format!("{number} is no fraction: write 0.75 for 75 %"));
-                }
-                Ok(number)
-            }
+            Ok(number) if f64::is_finite(number) => Ok(number),
             _ => Err(self.error(key, format_args!("a number, found {text:?}"))),
         }
     }

@@ -6,6 +6,7 @@ use super::topology::zone_or_default;
 use crate::go::List;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::wire::peer::Peer;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The rack of the nodes that have been given none.
 pub const DEFAULT_RACK: &str = "default";
@@ -33,8 +34,8 @@ record! {
         decommission_raft_force: bool = "DecommissionRaftForce";
         /// The decommission was requested with `verify=full`.
         verifies_bytes: bool = "verifies-bytes", unless std::ops::Not::not;
-        /// Disks that failed with replicas on them, which they may bring back after those were replaced.
-        failed_disks: Vec<String> = "failed-disks", unless Vec::is_empty;
+        /// Disks that failed, with the partitions whose replicas they may bring back after those were replaced.
+        failed_disks: BTreeMap<String, BTreeSet<u64>> = "failed-disks", unless BTreeMap::is_empty;
         /// Data partitions to move; 0 is all.
         decommission_limit: i64 = "DecommissionLimit";
         decommission_weight: i64 = "DecommissionWeight";

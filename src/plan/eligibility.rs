@@ -22,6 +22,7 @@ use crate::mutants::mutant;
 use crate::placement::{ZoneMap, domain, machine, same_machine};
 use crate::racks::RackLevel;
 use crate::reports::DataNodeReport;
+use crate::strays::strays_on;
 use crate::unrecorded::may_have_other_id;
 use crate::usable;
 use crate::wire::reply::{ApiError, quoted};
@@ -48,6 +49,7 @@ pub static OF_REPLICAS: &[&Rule] = &[
     &MEDIUM,
     &ROOM,
     &LEFTOVER,
+    &STRAY,
     &RACK,
     &MACHINE,
     &NODE_SET,
@@ -285,6 +287,19 @@ fn lack_of_room(case: &Case<'_>) -> Option<ApiError> {
         Room::Meta(sizes, mp) => sizes.check_room(case.cluster, mp, case.node.addr).err(),
     }
 }
+
+/// A node would keep the replica that it has, with its old contents, instead of creating a new one.
+pub(crate) static STRAY: Rule = Rule {
+    is_broken: |&Case { cluster, node, replica }| {
+        let mut strays = strays_on(cluster, node.kind, node.addr);
+        replica.partition.is_some_and(|id| strays.any(|it| it.of.1 == id))
+    },
+    force: always,
+    text: |case| {
+        ApiError::internal(format!("{} has an earlier replica of this partition", case.node.addr))
+            .more("it sets that aside at its next start, if the partition has all its replicas")
+    },
+};
 
 /// A late deletion of the earlier replica would hit the new one.
 pub(crate) static LEFTOVER: Rule = Rule {

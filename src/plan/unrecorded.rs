@@ -56,7 +56,7 @@ pub fn ids_in_doubt(
 }
 
 /// A record says that the replica on this node is to go, or is still being made.
-pub(crate) fn is_accounted_for(state: &State, of: PartitionKey, addr: &str) -> bool {
+fn is_accounted_for(state: &State, of: PartitionKey, addr: &str) -> bool {
     let is_discarded = of.0 == PartitionKind::Data
         && state.data_partitions.get(&of.1).is_some_and(|it| it.is_discard);
     state.tombstones.get(&of).is_some_and(|it| it.hosts.iter().any(|host| host == addr))

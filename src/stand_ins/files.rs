@@ -30,11 +30,11 @@ pub(super) struct Files {
     orders: Vec<Order>,
 }
 
-/// What a heartbeat told a meta node: whether the directory, and the user, must write no more.
+/// What a heartbeat told a meta node: whether the directory must take no more writes.
 #[derive(Clone, Debug)]
 pub struct Order {
     pub node: String,
-    pub stops: [bool; 2],
+    pub stops: bool,
 }
 
 impl Files {
@@ -51,19 +51,14 @@ impl Files {
 
     /// A meta node got this heartbeat.
     pub fn obey(&mut self, node: &str, heartbeat: &Value) {
-        let of = |list: &str| {
-            heartbeat[list].as_array()?.iter().find(|limit| limit["VolName"] == LIMITED_VOLUME)
-        };
-        let (quota, user) = (of("QuotaHbInfos"), of("UidLimitInfo"));
+        let mut quotas = heartbeat["QuotaHbInfos"].as_array().into_iter().flatten();
+        let quota = quotas.find(|limit| limit["VolName"] == LIMITED_VOLUME);
         let id = quota.and_then(|quota| quota["QuotaId"].as_u64()?.try_into().ok());
         self.quota = id.or(self.quota);
         if self.quota.is_some() {
-            let stops = [
-                quota.is_some_and(|it| {
-                    it["Enable"] == true && it["LimitedInfo"]["LimitedBytes"] == true
-                }),
-                user.is_some_and(|it| it["Enabled"] == true && it["Limited"] == true),
-            ];
+            let stops = quota.is_some_and(|it| {
+                it["Enable"] == true && it["LimitedInfo"]["LimitedBytes"] == true
+            });
             self.orders.push(Order { node: node.to_owned(), stops });
         }
     }

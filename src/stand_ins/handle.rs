@@ -107,6 +107,11 @@ pub(super) fn handle(
             if kind == Kind::Meta && !state.is_late && !is_old {
                 state.files.obey(addr, request);
             }
+            let mut users = request["UidLimitInfo"].as_array().into_iter().flatten();
+            if users.any(|it| it["Enabled"] == true && it["Limited"] == true) {
+                let what = "drops the log entries of a limited user that its leader has applied";
+                state.breaches.push(Breach { node: addr.to_owned(), what: what.to_owned() });
+            }
             // A data node takes an empty list for no change.
             let forbidden: Vec<String> =
                 Vec::deserialize(&request["ForbiddenVols"]).unwrap_or_default();

@@ -194,6 +194,15 @@ mod tests {
     }
 
     #[test]
+    fn only_the_beginning_of_another_file_is_unpacked() {
+        let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        std::io::Write::write_all(&mut packed, &[0; 1 << 20]).unwrap();
+        let (file, mut text) = (packed.finish().unwrap(), Vec::new());
+        assert_eq!(unpack(&file, &mut text).unwrap(), KIND_OF_ANY_FORM.len());
+        assert!(matches!(Backup::read(&file), Err(NoBackup::OtherFile)));
+    }
+
+    #[test]
     fn a_backup_has_every_record_also_those_that_nothing_can_read() {
         let state = state(&pairs());
         let backup = Backup::read(&state.backup("a\tb", 5)).unwrap();

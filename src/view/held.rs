@@ -54,8 +54,8 @@ pub fn meta_partitions(state: &State, addr: &str) -> Vec<u64> {
     ids.into_iter().map(|id| id.0).collect()
 }
 
-/// Adds what the node may hold without a record: what it has reported, what it may have had under another
-/// address, and until it is surveyed after a restore, all that lost masters may have put there.
+/// Adds what the node may hold without a record: what it has reported, and until it is surveyed after
+/// a restore, all that lost masters may have put there.
 pub fn and_unknown(
     cluster: &Cluster<'_>,
     kind: PartitionKind,
@@ -65,9 +65,6 @@ pub fn and_unknown(
     let state = cluster.state;
     let reported = strays_on(cluster, kind, addr).filter(|it| is_unrecorded(cluster, it));
     held.extend(reported.map(|it| it.of.1.0));
-    if !mutant!("a node is known by its address") {
-        held.extend(may_bring(cluster, kind, addr).into_iter().map(|id| id.0));
-    }
     // A meta node never reports a replica whose volume has no record: it cannot load it.
     let may_hide = kind == PartitionKind::Meta && was_restored(state);
     if (may_hide || !is_surveyed(state, addr)) && !mutant!("a restored list has the records alone")
@@ -87,6 +84,22 @@ pub fn and_unknown(
     held
 }
 
+/// Adds what a starting node may have had under another address.
+pub fn and_brought(
+    cluster: &Cluster<'_>,
+    kind: PartitionKind,
+    addr: &str,
+    mut held: Vec<u64>,
+) -> Vec<u64> {
+    let brought = may_bring(cluster, kind, addr);
+    if !brought.is_empty() && !mutant!("a node is known by its address") {
+        held.extend(brought.into_iter().map(|id| id.0));
+        held.sort_unstable();
+        held.dedup();
+    }
+    held
+}
+
 /// The disks of those data partitions. A node sets aside a replica that is missing here or has
 /// another path, but compares nothing with an empty list.
 ///
@@ -97,10 +110,15 @@ pub fn disks<'a>(
     node: &DataNode,
     partitions: &[u64],
 ) -> Vec<PartitionOnDisk<'a>> {
-    if node.failed_disks.is_empty() && !mutant!("a node compares its mount paths") {
+    let addr = &node.addr;
+    let is_elsewhere = |id: &u64, failed: &str| {
+        record_of(PartitionId(*id)).and_then(|it| it.disk_on(addr)).is_some_and(|it| it != failed)
+    };
+    let mut failed = node.failed_disks.iter();
+    let may_have_two = failed.any(|(disk, ids)| ids.iter().any(|id| is_elsewhere(id, disk)));
+    if !may_have_two && !mutant!("a node compares its mount paths") {
         return Vec::new();
     }
-    let addr = &node.addr;
     let on_disk = |id: &u64| {
         let record = record_of(PartitionId(*id))?;
         let disk = match record.disk_on(addr).filter(|disk| !disk.is_empty()) {
@@ -184,14 +202,19 @@ mod tests {
     }
 
     fn with_failed_disk() -> DataNode {
-        DataNode { addr: NODE.into(), failed_disks: vec!["/disk3".into()], ..DataNode::default() }
+        let failed_disks = [("/disk3".into(), [7].into())].into();
+        DataNode { addr: NODE.into(), failed_disks, ..DataNode::default() }
     }
 
     #[test]
-    fn a_node_without_a_failed_disk_compares_no_paths() {
+    fn a_node_compares_paths_only_if_it_may_have_a_replica_twice() {
         let state = State::from_pairs(vec![pair(&partition(7, "/disk1"))]).unwrap();
-        let node = DataNode { failed_disks: Vec::new(), ..with_failed_disk() };
-        assert_eq!(disks(records(&state, NODE), &node, &[7]), []);
+        let listed = |disk: &str, id| {
+            let failed_disks = [(disk.into(), [id].into())].into();
+            disks(records(&state, NODE), &DataNode { failed_disks, ..with_failed_disk() }, &[7])
+                .len()
+        };
+        assert_eq!([listed("/disk3", 7), listed("/disk3", 8), listed("/disk1", 7)], [1, 0, 0]);
     }
 
     /// What the node is told: ids and the number of disks. A discard of 6 is being taken back.

@@ -320,7 +320,13 @@ impl<'a> DataNodeInfo<'a> {
             to_be_offline: node.to_be_offline,
             data_partition_reports: ReplicaReport::by(cluster, &node.addr, &record_of),
             persistence_data_partitions_with_disk_path: held::disks(&record_of, node, &held).into(),
-            persistence_data_partitions: held.into(),
+            persistence_data_partitions: held::and_brought(
+                cluster,
+                PartitionKind::Data,
+                &node.addr,
+                held,
+            )
+            .into(),
             all_disks: node.all_disks.clone(),
             bad_disks: node.bad_disks.clone(),
             lost_disks: report.lost_disks.clone(),
@@ -382,6 +388,7 @@ impl MetaNodeInfo {
         let (report, liveness) = cluster.heard_meta_node(&node.addr);
         let held = held::meta_partitions(cluster.state, &node.addr);
         let held = held::and_unknown(cluster, PartitionKind::Meta, &node.addr, held);
+        let held = held::and_brought(cluster, PartitionKind::Meta, &node.addr, held);
         Self {
             raft_heartbeat_port: node.heartbeat_port.clone(),
             raft_replica_port: node.replica_port.clone(),

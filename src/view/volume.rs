@@ -251,7 +251,8 @@ impl Serialize for SimpleVolView {
         map.serialize_entry("LeaderRetryTimeOut", &v.leader_retry_time_out)?;
         map.serialize_entry("EnableToken", &false)?;
         map.serialize_entry("EnablePosixAcl", &v.enable_posix_acl)?;
-        map.serialize_entry("EnableQuota", &v.enable_quota)?;
+        // Only such a mount heeds the limits of users.
+        map.serialize_entry("EnableQuota", &(v.enable_quota || !self.uids.is_empty()))?;
         map.serialize_entry("EnableTransactionV1", &tx_mask::text(v.enable_transaction))?;
         map.serialize_entry("EnableTransaction", "off")?;
         map.serialize_entry("TxTimeout", &v.tx_timeout)?;

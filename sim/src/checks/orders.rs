@@ -27,8 +27,13 @@ fn wanted(state: &State, kind: Kind, addr: &str) -> Map<String, Value> {
         state.volumes.values().filter(|it| is(it)).map(|it| it.name.as_str()).collect()
     };
     let settings = &state.settings;
+    let mut forbidden = names(|it| it.forbidden);
+    // A data node ignores an empty list.
+    if kind == Kind::Data && forbidden.is_empty() {
+        forbidden.push("");
+    }
     let common = json!({
-        "ForbiddenVols": names(|it| it.forbidden),
+        "ForbiddenVols": forbidden,
         "VolsForbidWriteOpOfProtoVer0": names(|it| it.forbid_write_op_of_proto_ver0),
         "NotifyForbidWriteOpOfProtoVer0": settings.forbid_write_op_of_proto_ver0,
     });

@@ -1,4 +1,4 @@
-//! T5: a directory or user that is over the limit stays stopped on all meta nodes, whoever leads.
+//! T5: a directory that is over the limit stays stopped on all meta nodes, whoever leads.
 
 use super::Violation;
 use crate::nodes::{LIMITED_VOLUME, Order};
@@ -30,30 +30,28 @@ impl Streak {
     }
 }
 
-/// For each meta node: the streak of the directory, and that of the user.
+/// The streak of each meta node.
 #[derive(Default)]
-pub struct Stopped(BTreeMap<String, [Streak; 2]>);
+pub struct Stopped(BTreeMap<String, Streak>);
 
 impl Stopped {
-    /// Judges a heartbeat. `is_over`: both hold more than they may.
+    /// Judges a heartbeat. `is_over`: the directory holds more than it may.
     pub fn observe(&mut self, order: Order, is_over: bool, now: Duration) -> Result<(), Violation> {
         super::ran("usage");
         let Order { node, stops } = order;
-        let streaks = self.0.entry(node.clone()).or_default();
-        for ((streak, stops), who) in streaks.iter_mut().zip(stops).zip(["directory", "user"]) {
-            if is_over && !stops && streak.is_committed() {
-                let text =
-                    format!("{node} lets a {who} of {LIMITED_VOLUME} write again, over the limit");
-                return Err(Violation::new("T5", text));
-            }
-            *streak = if stops { streak.extended(now) } else { Streak::default() };
+        let streak = self.0.entry(node.clone()).or_default();
+        if is_over && !stops && streak.is_committed() {
+            let text =
+                format!("{node} lets a directory of {LIMITED_VOLUME} grow again, over the limit");
+            return Err(Violation::new("T5", text));
         }
+        *streak = if stops { streak.extended(now) } else { Streak::default() };
         Ok(())
     }
 
-    /// Nodes that were last told just this of both.
+    /// Nodes that were last told just this.
     pub fn nodes_told(&self, stops: bool) -> usize {
-        self.0.values().filter(|streaks| streaks.map(|it| it.count > 0) == [stops; 2]).count()
+        self.0.values().filter(|streak| (streak.count > 0) == stops).count()
     }
 }
 
@@ -66,11 +64,11 @@ mod tests {
         let order = |stops| Order { node: "a".into(), stops };
         let mut stopped = Stopped::default();
         for n in 0..SURE_AFTER {
-            assert!(stopped.observe(order([true; 2]), true, CHECK_INTERVAL * n).is_ok());
+            assert!(stopped.observe(order(true), true, CHECK_INTERVAL * n).is_ok());
         }
         assert_eq!((stopped.nodes_told(true), stopped.nodes_told(false)), (1, 0));
-        assert!(stopped.observe(order([true, false]), true, Duration::MAX).is_err());
-        assert!(stopped.observe(order([false; 2]), false, Duration::MAX).is_ok());
+        assert!(stopped.observe(order(false), true, Duration::MAX).is_err());
+        assert!(stopped.observe(order(false), false, Duration::MAX).is_ok());
         assert_eq!(stopped.nodes_told(false), 1);
     }
 }

@@ -280,6 +280,24 @@ mod tests {
     }
 
     #[test]
+    fn arguments_count_with_every_use() {
+        let refusal = |query: &str, value: Value| {
+            read(query, Map::from_iter([("v".to_owned(), value)])).err().unwrap_or_default()
+        };
+        let long = || json!("x".repeat(100_000));
+        let list = |uses: usize| format!("{{a(x:[{}])}}", "$v,".repeat(uses));
+        assert_eq!(refusal(&list(10), long()), "");
+        assert!(refusal(&list(2_000), long()).contains("exceed the limit"));
+        assert!(refusal(&list(2_000), json!(vec![0; 10_000])).contains("exceed the limit"));
+        let spread = format!("{{a{{{}}}}} fragment F on T{{b(x:{})}}", "...F ".repeat(900), long());
+        assert!(refusal(&spread, Value::Null).contains("exceed the limit"));
+        for default in ["$v", "[$v]", "{k:$v}"] {
+            let query = format!("query($w:I={default}){{a}}");
+            assert!(refusal(&query, json!(1)).contains("Unexpected $"), "{default}");
+        }
+    }
+
+    #[test]
     fn fragments_and_directives_are_worked_in() {
         assert_eq!(asked("{a{x ...F ...on T{y}}} fragment F on T{z x}").unwrap(), "a{x z y}");
         assert_eq!(asked("{a @skip(if:$yes) b @include(if:$yes) k:c}").unwrap(), "b k");

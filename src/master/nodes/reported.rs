@@ -4,8 +4,8 @@
 use crate::limits;
 use crate::master::Master;
 use crate::model::{
-    DataNode, DataPartition, DecommissionDisk, InternedList, Key, MetaPartition, ReplicaDisk,
-    Survey,
+    Counter, DataNode, DataPartition, DecommissionDisk, InternedList, Key, MetaPartition,
+    ReplicaDisk, Survey,
 };
 use crate::mutants::mutant;
 use crate::plan::reports::{Change, Correction};
@@ -42,7 +42,13 @@ pub fn record(txn: &mut Txn<'_>, correction: &Correction) -> Option<()> {
             let node = txn.data_node_by_addr(addr)?;
             txn.put(DataNode { failed_disks: disks.clone(), ..(*node).clone() });
         }
-        Correction::Emptied => txn.put(Survey { has_gaps: true, ..Survey::default() }),
+        Correction::Emptied => {
+            txn.put(Survey { has_gaps: true, ..Survey::default() });
+            // A meta node hides the replicas of unknown volumes, and gives one up for a new one with its id.
+            for counter in [Counter::DataPartition, Counter::MetaPartition, Counter::Common] {
+                txn.raise(counter, limits::IDS_LEFT_OUT);
+            }
+        }
         Correction::DiskRecovered { addr, disk } => {
             let key = Key::DecommissionDisk(addr.clone(), disk.clone()).to_string();
             txn.delete::<DecommissionDisk>(&key);

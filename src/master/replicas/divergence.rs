@@ -119,6 +119,8 @@ async fn record(
         Verdict::Agree => return Ok(mp.clone()),
         // A part of the replicas cannot overrule what all of them have shown.
         _ if known.is_some() && !saw_all => return Ok(mp.clone()),
+        // The one that is down may side with the smaller one, if the other has missed deletions.
+        Verdict::Deviate(hosts) if !saw_all && hosts.len() * 2 >= samples.len() => Vec::new(),
         Verdict::Deviate(hosts) => hosts,
         Verdict::Disputed => Vec::new(),
     };

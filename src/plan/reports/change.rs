@@ -3,6 +3,7 @@
 use crate::go::List;
 use crate::ids::{PartitionId, VolumeId};
 use crate::wire::peer::Peer;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// One consequence of a heartbeat.
@@ -34,8 +35,8 @@ pub enum Change {
 pub enum Correction {
     /// The disk lists differ from the record: commit the node with these, both sorted.
     Disks { addr: String, all: List<String>, bad: List<String> },
-    /// Disks have failed with replicas on them, or are back: commit the node with these, sorted.
-    FailedDisks { addr: String, disks: Vec<String> },
+    /// Disks have failed with replicas on them, or are back: commit the node with these.
+    FailedDisks { addr: String, disks: BTreeMap<String, BTreeSet<u64>> },
     /// A node has replicas although these masters have created none: treat their store as a restored one.
     Emptied,
     /// A disk is no longer bad and its decommission was cancelled: delete that record, take it off

@@ -8,29 +8,31 @@ use super::change::Correction;
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DataPartition, PartitionKind};
 use crate::state::State;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The disks of a node's recorded replicas, by whether it reports them.
 #[derive(Default)]
 struct Paths<'a> {
     with_reported: BTreeSet<&'a str>,
-    with_missing: BTreeSet<&'a str>,
+    with_missing: BTreeMap<&'a str, Vec<u64>>,
 }
 
 impl<'a> Paths<'a> {
     fn of(state: &'a State, reports: &Reports, addr: &str, reported: &[PartitionId]) -> Self {
         let mut paths = Self::default();
-        // A report can be older than a new replica.
+        // A report can be older than a new replica, and a restored record older than a move.
         let is_settled = |dp: &DataPartition| {
             !state.moves.contains_key(&(PartitionKind::Data, dp.partition_id))
                 && !reports.arrivals.is_new(dp.partition_id)
                 && !dp.is_discard
+                && state.restored.is_none()
         };
         for dp in state.data_partitions_on(addr) {
-            match reported.binary_search(&dp.partition_id) {
-                Ok(_) => paths.with_reported.extend(dp.disk_on(addr)),
-                Err(_) if is_settled(dp) => paths.with_missing.extend(dp.disk_on(addr)),
-                Err(_) => {}
+            let Some(disk) = dp.disk_on(addr) else { continue };
+            if reported.binary_search(&dp.partition_id).is_ok() {
+                paths.with_reported.insert(disk);
+            } else if is_settled(dp) {
+                paths.with_missing.entry(disk).or_default().push(dp.partition_id.0);
             }
         }
         paths
@@ -56,7 +58,7 @@ pub(super) fn review(
     let report = reports.data_node_mut(&node.addr);
     if is_first {
         let listed = report.disk_stats.iter().map(|it| &it.disk_path);
-        let emptied = listed.filter(|it| paths.with_missing.contains(it.as_str()));
+        let emptied = listed.filter(|it| paths.with_missing.contains_key(it.as_str()));
         report.unmounted_disks = emptied.cloned().collect();
     }
     report.unmounted_disks.retain(|it| !paths.with_reported.contains(it.as_str()));
@@ -73,9 +75,55 @@ pub(super) fn review(
 
     let is_faulty = |disk: &String| lost.contains(disk) || node.bad_disks.contains(disk);
     let is_back = |disk: &String| !is_faulty(disk) && paths.with_reported.contains(disk.as_str());
-    let faulty = lost.iter().chain(node.bad_disks.iter());
-    let failed = faulty.filter(|disk| paths.with_missing.contains(disk.as_str()));
-    let earlier = node.failed_disks.iter().filter(|disk| !is_back(disk));
-    let disks = Vec::from_iter(BTreeSet::from_iter(failed.chain(earlier).cloned()));
+    let mut disks = node.failed_disks.clone();
+    disks.retain(|disk, _| !is_back(disk));
+    for disk in lost.iter().chain(node.bad_disks.iter()) {
+        if let Some(ids) = paths.with_missing.get(disk.as_str()) {
+            disks.entry(disk.clone()).or_default().extend(ids);
+        }
+    }
     (disks != node.failed_disks).then(|| Correction::FailedDisks { addr: node.addr.clone(), disks })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::ReplicaDisk;
+    use crate::reports::Change;
+    use crate::wire::report::DiskStat;
+    use crate::world::{World, data_heartbeat, data_report};
+
+    /// A node whose replica is recorded on `/a` starts with this disk. Returns its lost and its failed disks.
+    fn start(disk: &str, has_replica: bool, lost: &[&str]) -> (Vec<String>, Vec<String>) {
+        let (mut world, _, mut dp) = World::with_data_partition(3);
+        let addr = dp.hosts[0].clone();
+        dp.replicas = vec![ReplicaDisk::new(&addr, "/a")].into();
+        world.put(dp.clone());
+        world.new_leader();
+        let mut report = data_report(&dp, false);
+        disk.clone_into(&mut report.disk_path);
+        let mut heartbeat = data_heartbeat(1000, 0, &[report][..has_replica.into()]);
+        heartbeat.disk_stats =
+            vec![DiskStat { disk_path: disk.into(), ..DiskStat::default() }].into();
+        heartbeat.lost_disks = lost.iter().map(|it| (*it).to_owned()).collect();
+        let failed = world.hear_data(&addr, heartbeat).into_iter().find_map(|it| match it {
+            Change::Record(Correction::FailedDisks { disks, .. }) => {
+                Some(disks.into_keys().collect())
+            }
+            _ => None,
+        });
+        (world.view().data_node(&addr).lost_disks.to_vec(), failed.unwrap_or_default())
+    }
+
+    #[test]
+    fn an_empty_mount_point_is_a_lost_disk() {
+        assert_eq!(start("/a", false, &[]), (vec!["/a".into()], vec!["/a".into()]));
+        assert_eq!(start("/a", true, &[]), (vec![], vec![]));
+    }
+
+    #[test]
+    fn a_disk_at_another_path_has_not_failed() {
+        assert_eq!(start("/b", true, &["/a"]).1, [""; 0]);
+        assert_eq!(start("/b", false, &["/a"]).1, ["/a"]);
+    }
 }

@@ -56,6 +56,23 @@ fn only_enabled_rules_of_volumes_that_exist_are_scanned() {
 }
 
 #[test]
+fn a_waiting_scan_follows_its_rule_and_its_volume() {
+    let before = world(&[("a", vec![rule("r1", "x", "Enabled")])]);
+    let queued = Jobs::new(before.now).start(&before.state, Scope::All).tasks.remove(0);
+    let prefix_with = |rules| {
+        let task = current(&world(&[("a", rules)]).state, &queued)?;
+        Some(prefix(task.rule.as_deref()).to_owned())
+    };
+    assert_eq!(prefix_with(vec![rule("r1", "y", "Enabled")]).as_deref(), Some("y"));
+    assert_eq!(prefix_with(vec![rule("r1", "x", "Disabled")]), None);
+    assert_eq!(prefix_with(Vec::new()), None);
+    let mut forbidden = before.clone();
+    let volume = Volume::new(VolumeId(1), "a", "owner", 0, StorageClass::REPLICA_SSD);
+    forbidden.put(Volume { forbidden: true, ..volume });
+    assert_eq!(current(&forbidden.state, &queued), None);
+}
+
+#[test]
 fn a_scan_that_runs_stands_in_the_way_of_those_on_the_same_files() {
     let mut world = world(&[("a", vec![rule("r1", "x", "Enabled"), rule("r2", "y", "Enabled")])]);
     let jobs = Jobs::new(world.now);

@@ -2,7 +2,7 @@
 //!
 //! The first host numbers new extents by a counter, which a copy derives from the extents that it gets. A
 //! meta node may repeat a deletion for days, and would destroy a new file with the same number. No report
-//! has the counter. So the master takes a number as a client does, and gives the heirs an empty extent there.
+//! has the counter. So the master takes a number as a client does, and gives the heirs empty extents there.
 
 use super::extents::{NORMAL, last_extent};
 use super::target::Target;
@@ -37,11 +37,12 @@ pub(super) async fn hand_over(target: Target<'_>) -> Result<bool, ApiError> {
     for host in from {
         highest = highest.max(highest_on(target, host).await?);
     }
-    let last = match take_number(target, first).await {
-        Ok(taken) => taken.max(highest),
-        Err(CallError::Refused { .. }) => highest.saturating_add(NUMBERS_SKIPPED),
-        Err(why) => return Err(on(first)(why)),
+    let free_number = async |above: u64| match take_number(target, first).await {
+        Ok(taken) => Ok(taken.max(above + 1)),
+        Err(CallError::Refused { .. }) => Ok(above + NUMBERS_SKIPPED),
+        Err(why) => Err(on(first)(why)),
     };
+    let free = free_number(highest).await?;
     let next_first = {
         let (moment, reports) = (master.moment(), master.reports());
         let dp = moment.state.data_partitions.get(&mv.partition);
@@ -51,9 +52,8 @@ pub(super) async fn hand_over(target: Target<'_>) -> Result<bool, ApiError> {
     let new = Some(&mv.to.addr).filter(|it| !it.is_empty());
     let mut has_raised = false;
     for heir in next_first.into_iter().chain(new) {
-        // No file has the number that was just taken.
-        if highest_on(target, heir).await?.max(FIRST_COUNT) < last - 1 {
-            raise(target, heir, last).await?;
+        if highest_on(target, heir).await?.max(FIRST_COUNT) < free - 1 {
+            raise(target, heir, [free, free_number(free).await?]).await?;
             has_raised = true;
         }
     }
@@ -61,7 +61,9 @@ pub(super) async fn hand_over(target: Target<'_>) -> Result<bool, ApiError> {
 }
 
 async fn highest_on(target: Target<'_>, host: &str) -> Result<u64, ApiError> {
-    Ok(last_extent(target.master, host, target.mv.partition).await.map_err(on(host))?.0)
+    let (highest, _) =
+        last_extent(target.master, host, target.mv.partition).await.map_err(on(host))?;
+    Ok(highest.min(i64::MAX.unsigned_abs()))
 }
 
 /// Leaves an empty extent on the host.
@@ -77,11 +79,15 @@ async fn take_number(target: Target<'_>, host: &str) -> Result<u64, CallError> {
 }
 
 /// Two extents: the second keeps a later one with a lower number from lowering the counter.
-async fn raise(target: Target<'_>, host: &str, last: u64) -> Result<(), ApiError> {
+async fn raise(
+    target: Target<'_>,
+    host: &str,
+    numbers @ [_, last]: [u64; 2],
+) -> Result<(), ApiError> {
     target.confirm_leadership().await?;
     let empty = |id| Extent { id, ..Extent::default() };
     let order = RepairExtentsRequest {
-        extents_to_be_created: vec![empty(last - 1), empty(last)],
+        extents_to_be_created: numbers.map(empty).into(),
         extents_to_be_repaired: Vec::new(),
     };
     let body = go::json::to_vec(&order).expect("numbers and texts").into();

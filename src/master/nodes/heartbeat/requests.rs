@@ -208,7 +208,9 @@ fn uid_limit(limit: &UidLimit) -> UidSpaceInfo {
         uid: limit.uid,
         c_time: limit.create_time,
         enabled: limit.enabled,
-        limited: limit.limited,
+        // Each replica reads this while it applies the log, so one that is told before its leader drops
+        // acknowledged writes. Mounts enforce the limit.
+        limited: limit.limited && mutant!("meta nodes enforce the limit of a user"),
         used_size: limit.used_size,
         limit_size: limit.limit_size,
         rsv: limit.reserved.clone(),

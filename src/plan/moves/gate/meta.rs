@@ -50,6 +50,9 @@ fn check_move(cluster: &Cluster<'_>, mp: &MetaPartition, mv: &Move) -> Result<()
         "the replicas of meta partition {} differ, and {from} may have the correct contents",
         mp.partition_id
     );
-    let remedy = "see cfs-master ctl health; to remove it anyway: cfs-master ctl partition remove-replica --meta --force";
+    let remedy = format!(
+        "see cfs-master ctl health; to remove it anyway, request /metaReplica/delete?id={}&addr={from}&force=true",
+        mp.partition_id
+    );
     Err(Refusal::OnlyVersion(ApiError::internal(why).more(remedy)))
 }
