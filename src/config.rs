@@ -280,7 +280,7 @@ const ACCEPTED: &[&str] = &[
 ];
 
 /// The keys that a file must have, with values that are right.
-const SMALLEST: &str = r#"{"clusterName": "c", "id": 1, "listen": 1, "peers": "1:c:1", "walDir": "w", "storeDir": "s"}"#;
+const SMALLEST: &str = r#"{"clusterName": "c", "id": 1, "listen": 1, "peers": "1:c:1", "walDir": "/w", "storeDir": "/s"}"#;
 
 impl Config {
     /// Reads the text of a configuration file. `file` is its name, for messages.
@@ -289,11 +289,6 @@ impl Config {
         r.accept(ACCEPTED);
         let config = Self::read(&r)?;
         Ok((config, r.into_warnings()))
-    }
-
-    /// Nodes are to keep versions of files. One that starts without being told so drops the older ones.
-    pub fn has_snapshots(&self, state: &crate::state::State) -> bool {
-        self.enable_snapshot || state.version_lists.values().any(|it| it.versions.len() > 1)
     }
 
     /// Every key that a file may have.

@@ -289,7 +289,7 @@ fn lack_of_room(case: &Case<'_>) -> Option<ApiError> {
 }
 
 /// A node would keep the replica that it has, with its old contents, instead of creating a new one.
-pub(crate) static STRAY: Rule = Rule {
+static STRAY: Rule = Rule {
     is_broken: |&Case { cluster, node, replica }| {
         let mut strays = strays_on(cluster, node.kind, node.addr);
         replica.partition.is_some_and(|id| strays.any(|it| it.of.1 == id))

@@ -123,7 +123,9 @@ impl Fleet {
             Write::Append if count >= EXTENTS_MAX => false,
             Write::Append => {
                 let first = hosts.first().and_then(|host| state.replica(host, pid));
-                let Some(id) = first.map(|(it, _)| it.next_number()) else { return false };
+                // The first number is that of the open file.
+                let number = first.map(|(it, _)| it.next_number().max(FIRST_EXTENT + 1));
+                let Some(id) = number else { return false };
                 state.create_extent(hosts, pid, id).is_ok()
                     && state.append(hosts, pid, id, 0, &data).is_ok()
             }

@@ -139,6 +139,11 @@ impl Contents {
         self.survey.as_ref().is_some_and(|it| it.has_gaps)
     }
 
+    /// Some volume has a version besides its present one.
+    pub fn has_snapshots(&self) -> bool {
+        self.version_lists.values().any(|it| it.versions.len() > 1)
+    }
+
     /// Nodes may hold replicas that the records lack since a restore.
     pub fn may_lack_replicas(&self) -> bool {
         self.restored.is_some() || self.has_gaps()

@@ -251,7 +251,8 @@ impl ClusterInfo {
             service_path: config.blobstore_service_path.clone(),
             cluster_uuid: s.cluster_uuid.clone(),
             cluster_uuid_enable: s.cluster_uuid_enable,
-            cluster_enable_snapshot: config.has_snapshots(cluster.state),
+            // A node that starts without it drops the older versions of all files.
+            cluster_enable_snapshot: config.enable_snapshot || cluster.state.has_snapshots(),
             raft_partition_can_using_different_port: cluster.rules.different_ports,
         }
     }

@@ -1,6 +1,6 @@
 //! A cluster whose masters and backups are all lost, rebuilt from what its nodes hold.
 
-use super::ask::{done, get, started};
+use super::ask::{READY_WITHIN, done, get, started, until};
 use super::faults::nodes;
 use super::masters::Masters;
 use serde_json::{Map, Value};
@@ -77,7 +77,11 @@ async fn new_masters_go_on_with_what_the_nodes_hold() {
     run(&[&command[..], &["--yes"]].concat());
 
     lab.start(1).unwrap();
-    assert_eq!((partitions(&lab, "one").await, partitions(&lab, "two").await), before);
+    // Clients get a partition once its nodes have confirmed the hosts.
+    let are_shown = || async {
+        ((partitions(&lab, "one").await, partitions(&lab, "two").await) == before).then_some(())
+    };
+    until(READY_WITHIN, || "clients get all partitions".into(), are_shown).await;
     assert_eq!(ids(&done(&lab, "/admin/getCluster").await), known);
     let adopted = async {
         while get(&lab.addr(1), "/adopt?yes=true&format=json").await["data"]["Ok"] != true {

@@ -119,7 +119,7 @@ pub async fn get_all(ctx: Ctx) -> Result<Reply, ApiError> {
     let volume = named(&ctx, p.name()?)?;
     // A meta node deletes every version that the list lacks, and nothing after an error.
     let state = ctx.master.state();
-    if state.restored.is_some() && ctx.master.config.has_snapshots(&state) {
+    if state.restored.is_some() && (ctx.master.config.enable_snapshot || state.has_snapshots()) {
         let why = "the masters were restored, and may lack newer versions of this volume";
         return Err(ApiError::new(code::VERSION_OP_ERROR, why)
             .more("finish the restore first: cfs-master ctl adopt"));

@@ -8,9 +8,7 @@ use crate::capability::may_copy;
 use crate::cluster::Cluster;
 use crate::copies::is_complete;
 use crate::data_partition::{leader, life, live_hosts};
-use crate::eligibility::{
-    Chooser, LEFTOVER, MEDIUM, MIXED_RELEASES, NewReplica, RELEASE, STRAY, Site,
-};
+use crate::eligibility::{Chooser, LEFTOVER, MEDIUM, MIXED_RELEASES, NewReplica, RELEASE, Site};
 use crate::fence::{self, Fence};
 use crate::ids::PartitionId;
 use crate::life::Life;
@@ -457,7 +455,7 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
     }
     replica
         .on(cluster, &node)
-        .require(&[&LEFTOVER, &STRAY, &RELEASE, &MIXED_RELEASES])
+        .require(&[&LEFTOVER, &RELEASE, &MIXED_RELEASES])
         .map_err(|why| ApiError::internal(format!("action[addDataReplica] [{id}] {why}")))
 }
 

@@ -17,7 +17,7 @@ mod tests;
 use super::gate::{Basis, Proof, Refusal, permit_meta};
 use super::movable::{Effect, Movable, MoveOf, Stamp, is_relieved, leftover};
 use super::{
-    Action, AfterAnswer, Answer, Ask, MoveChange, advance, attempts, finish, source, wait,
+    Action, AfterAnswer, Answer, Ask, MoveChange, Reached, advance, attempts, finish, source, wait,
     wait_to_remove, wait_until,
 };
 use super::{BACK_WITHIN, JOIN_TRIES, LATE_MAX, RETRY_LACKING_AFTER};
@@ -76,6 +76,12 @@ impl Movable for MetaPartition {
             }
             (Ask::Create { .. } | Ask::Restore { .. }, Answer::No(why)) => {
                 MoveChange::Retract { why, doubtful: false }
+            }
+            // There is no new replica to reject.
+            (Ask::Verify { .. }, Answer::Reached(Reached::Flawed(why)))
+                if view.mv.phase == Phase::Leaving =>
+            {
+                return Self::after_answer(view, ask, Answer::No(why));
             }
             (Ask::Verify { .. }, Answer::No(why))
                 if view.mv.phase == Phase::Leaving && view.mv.task == Task::Remove && !doubt =>

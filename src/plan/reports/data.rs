@@ -5,6 +5,7 @@ use super::Reports;
 use super::arrivals::CLIENTS_KNOW_AFTER;
 use super::change::{Change, Correction};
 use super::data_partition::{DataContents, DataReplica};
+use super::disks::Turn;
 use super::node::{DataNodeReport, no_longer};
 use super::repeats::Repeats;
 use crate::capability::REPAIRING_FLAG;
@@ -53,7 +54,11 @@ pub fn apply_data_heartbeat(
     let has_returned = has_returned(moment, reports, addr, response.start_time);
     let may_load = response.start_time.abs_diff(moment.wall_secs) < NODE_LOADS_WITHIN.as_secs();
     let report = reports.data_node_mut(addr);
-    let is_first = report.heard_at.is_none() || report.start_time != response.start_time;
+    let turn = match report.heard_at {
+        Some(_) if report.start_time == response.start_time => Turn::Later,
+        None if !has_returned => Turn::FirstToLeader,
+        _ => Turn::FirstOfProcess,
+    };
     report.follow_reservations(state, addr, &response);
     report.keep_counters();
     take_node(moment, report, response);
@@ -111,7 +116,7 @@ pub fn apply_data_heartbeat(
         reports.arrivals.returned(addr, moment.now, is_loading);
     }
     reports.data_node_mut(addr).partitions = known;
-    changes.extend(super::disks::review(state, reports, node, is_first).map(Change::Record));
+    changes.extend(super::disks::review(state, reports, node, turn).map(Change::Record));
     link.set(moment.now);
     changes
 }

@@ -10,6 +10,14 @@ use crate::model::{DataNode, DataPartition, PartitionKind};
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Which report of a node this is.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Turn {
+    FirstOfProcess,
+    FirstToLeader,
+    Later,
+}
+
 /// The disks of a node's recorded replicas, by whether it reports them.
 #[derive(Default)]
 struct Paths<'a> {
@@ -40,24 +48,27 @@ impl<'a> Paths<'a> {
 }
 
 /// Adds the disks that have come up without any of their replicas to the lost ones of the node's report.
-/// `is_first`: the first report of this process. Returns the change of the node's failed disks, if any.
+/// Returns the change of the node's failed disks, if any.
 pub(super) fn review(
     state: &State,
     reports: &mut Reports,
     node: &DataNode,
-    is_first: bool,
+    turn: Turn,
 ) -> Option<Correction> {
     let report = reports.data_node(&node.addr)?;
     let lacks_some = report.partitions.len() < state.data_partition_count_on(&node.addr);
     let has_faults = !(report.lost_disks.is_empty() && node.bad_disks.is_empty());
     let has_past = !(report.unmounted_disks.is_empty() && node.failed_disks.is_empty());
-    if !(has_past || (lacks_some && (is_first || has_faults))) {
+    if !(has_past || (lacks_some && (turn != Turn::Later || has_faults))) {
         return None;
     }
     let paths = Paths::of(state, reports, &node.addr, &report.partitions);
     let report = reports.data_node_mut(&node.addr);
-    if is_first {
-        let listed = report.disk_stats.iter().map(|it| &it.disk_path);
+    if turn != Turn::Later {
+        // A running node that lacks a replica has lost just that.
+        let may_be =
+            |disk: &&String| turn == Turn::FirstOfProcess || node.failed_disks.contains_key(*disk);
+        let listed = report.disk_stats.iter().map(|it| &it.disk_path).filter(may_be);
         let emptied = listed.filter(|it| paths.with_missing.contains_key(it.as_str()));
         report.unmounted_disks = emptied.cloned().collect();
     }
@@ -105,6 +116,7 @@ mod tests {
         let mut heartbeat = data_heartbeat(1000, 0, &[report][..has_replica.into()]);
         heartbeat.disk_stats =
             vec![DiskStat { disk_path: disk.into(), ..DiskStat::default() }].into();
+        heartbeat.start_time = world.wall();
         heartbeat.lost_disks = lost.iter().map(|it| (*it).to_owned()).collect();
         let failed = world.hear_data(&addr, heartbeat).into_iter().find_map(|it| match it {
             Change::Record(Correction::FailedDisks { disks, .. }) => {

@@ -94,7 +94,8 @@ fn edited(lab: &Masters, (kind, name): (&str, &str), edit: fn(&mut Value)) -> Pa
 }
 
 /// Starts the master, which shows the settings as that release did and keeps what operators have stored.
-async fn assert_is_whole(fixture: &Fixture, lab: &mut Masters, store: &Path) {
+/// `ended`: the kinds of record that a restore leaves out.
+async fn assert_is_whole(fixture: &Fixture, lab: &mut Masters, store: &Path, ended: &[&str]) {
     let then: Value =
         serde_json::from_slice(&std::fs::read(fixture.file("answers.json")).unwrap()).unwrap();
     let before = records(store).await;
@@ -108,7 +109,8 @@ async fn assert_is_whole(fixture: &Fixture, lab: &mut Masters, store: &Path) {
     let after = records(store).await;
     // The leader's rounds advance these.
     let changing = ["kept", "last-sizes", "muted", "overdue", "slow", "starts"];
-    for (kind, name) in fixture.parts().filter(|(_, name)| !changing.contains(name)) {
+    let stays = |(kind, name): &(&str, &str)| !ended.contains(kind) && !changing.contains(name);
+    for (kind, name) in fixture.parts().filter(stays) {
         assert!(find(&before, kind, name).is_some(), "{name}");
         assert_eq!(find(&after, kind, name), find(&before, kind, name), "{name}");
     }
@@ -125,7 +127,7 @@ async fn a_master_continues_with_every_part() {
         for (kind, name) in fixture.parts() {
             assert!(find(&stored, kind, name).is_some(), "{name}");
         }
-        assert_is_whole(&fixture, &mut lab, &store).await;
+        assert_is_whole(&fixture, &mut lab, &store, &[]).await;
     }
 }
 
@@ -135,7 +137,7 @@ async fn a_master_starts_on_a_backup_with_every_part() {
         let (mut lab, store) = master_of_format_3(242);
         let ended = restore(&lab, &fixture.file("records.backup.gz"), &[]);
         assert!(ended.status.success(), "{ended:?}");
-        assert_is_whole(&fixture, &mut lab, &store).await;
+        assert_is_whole(&fixture, &mut lab, &store, &["~damage#", "~left#", "~move#"]).await;
     }
 }
 

@@ -40,8 +40,8 @@ async fn prove_and_wait(target: Target<'_>) -> Result<Reached, ApiError> {
             Ok(proven) => proven,
             Err(flaw) => return Ok(Reached::Flawed(ApiError::internal(flaw))),
         };
-        if numbering::hand_over(target).await? {
-            // The counter is not synced either.
+        if numbering::hand_over(target).await? && target.mv.task == Task::Relay {
+            // The counter is not synced either, and the old one will be gone.
             target.remember(|it| it.is_empty = false);
         }
         if has_restarted(target_started, target.started()) {

@@ -2,9 +2,7 @@
 
 use crate::capability;
 use crate::cluster::Cluster;
-use crate::eligibility::{
-    Chooser, DRAINING, LEFTOVER, MIXED_RELEASES, NewReplica, RELEASE, STRAY, Site,
-};
+use crate::eligibility::{Chooser, DRAINING, LEFTOVER, MIXED_RELEASES, NewReplica, RELEASE, Site};
 use crate::meta_partition::{leader, live_hosts};
 use crate::model::{MetaPartition, PartitionKind};
 use crate::moves::{BACK_WITHIN, LATE_MAX};
@@ -223,7 +221,7 @@ pub fn may_gain(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result
     let replica = NewReplica::meta(cluster, Chooser::Request, mp, "");
     replica
         .on(cluster, &node)
-        .require(&[&LEFTOVER, &STRAY, &RELEASE, &MIXED_RELEASES])
+        .require(&[&LEFTOVER, &RELEASE, &MIXED_RELEASES])
         .map_err(|why| ApiError::internal(format!("vol[{vol}],mp[{id}] {why}")))
 }
 

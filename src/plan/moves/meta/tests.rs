@@ -100,7 +100,13 @@ impl Stage<MetaPartition> {
 
     /// The order for a dead replica, and of the moves that version 2 has stored.
     fn replace(from: u64, to: u64) -> Self {
-        Self::new().ask_for(Task::Replace, Phase::Leaving, &node(from), &node(to))
+        Self::new().ask_for(Task::Replace, Phase::Leaving, &node(from), &node(to)).compared()
+    }
+
+    /// A live replica is compared with the others before it leaves.
+    fn compared(mut self) -> Self {
+        assert_step!(self.well(), Next::Ask(Ask::Verify { .. }));
+        self
     }
 }
 
@@ -203,7 +209,7 @@ fn a_replica_that_leads_is_followed_by_another_leader_before_a_node_joins() {
 
 #[test]
 fn a_refusal_before_anything_was_taken_off_is_the_end() {
-    for mut stage in [Stage::replace(2, 4), Stage::new().removing(2)] {
+    for mut stage in [Stage::replace(2, 4), Stage::new().removing(2).compared()] {
         stage.step(no(), false);
         stage.assert_ended(Ending::Failed, &[1, 2, 3]);
         assert_eq!(stage.record.offline_peer_id, 0);
@@ -284,7 +290,7 @@ fn no_member_joins_two_replicas_while_an_earlier_one_may_still_join() {
 
 #[test]
 fn refused_retries_do_not_keep_a_removal_in_doubt() {
-    let mut stage = Stage::new().removing(2);
+    let mut stage = Stage::new().removing(2).compared();
     stage.step(unknown(), false);
     let mut secs = 0;
     while stage.mv.is_some() && secs < 600 {
@@ -377,7 +383,7 @@ fn checks_of_a_request_are_those_of_v3_5_3() {
 /// The first request would remove it again after it was added anew.
 #[test]
 fn a_node_that_two_leaders_had_taken_off_is_kept_out_until_the_first_request_is_over() {
-    let mut stage = Stage::new().removing(1);
+    let mut stage = Stage::new().removing(1).compared();
     stage.die();
     stage.hear();
     stage.well();
