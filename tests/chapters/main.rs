@@ -5,7 +5,7 @@
 //! `exceptions.json` names for each chapter that is replayed the replies that may differ, each with
 //! the reason (`difference N`: the numbers in docs/reference/differences.md); every other reply must be as v3.5.3's.
 //! The reason `slow client` does not hold for the first seed of the simulation.
-//! Its `new keys` are keys that v3.5.3 lacks, which any reply may have.
+//! Its `new keys` are keys that v3.5.3 lacks, which any reply may have. Its `empty lists` may be empty in any reply.
 //! One chapter: `CHAPTER=06-volume-create cargo test --test chapters -- --nocapture`.
 
 mod compare;

@@ -21,6 +21,8 @@ pub struct Chapter {
     exceptions: BTreeMap<String, String>,
     /// Keys that any reply may have, although v3.5.3 lacks them, and why.
     new_keys: BTreeMap<String, String>,
+    /// Keys whose list may be empty in any reply, and why.
+    empty_lists: BTreeMap<String, String>,
 }
 
 /// The outcome of playing a chapter once.
@@ -47,6 +49,7 @@ impl Chapter {
             serde_json::from_value(read("exceptions.json".into()))
                 .expect("chapters with steps with reasons");
         let new_keys = all.remove("new keys").unwrap_or_default();
+        let empty_lists = all.remove("empty lists").unwrap_or_default();
         let only = std::env::var("CHAPTER").unwrap_or_default();
         let chosen = all.into_iter().filter(|(name, _)| name.starts_with(&only)).map(
             |(name, exceptions)| Self {
@@ -57,6 +60,7 @@ impl Chapter {
                     .clone(),
                 exceptions,
                 new_keys: new_keys.clone(),
+                empty_lists: empty_lists.clone(),
                 name,
             },
         );
@@ -94,13 +98,16 @@ impl Chapter {
             let path = difference.strip_suffix(NOT_IN_REFERENCE).unwrap_or_default();
             path.rsplit('.').next().is_some_and(|key| self.new_keys.contains_key(key))
         };
+        let is_emptied = |difference: &String| {
+            self.empty_lists.keys().any(|key| difference.contains(&format!(".{key}: 0 elements")))
+        };
         let mut different = 0;
         for (step, template) in &self.expected {
             let what = match replies.get(step) {
                 None => "no reply".to_owned(),
                 Some(reply) => {
                     let mut found = differences(template, reply);
-                    found.retain(|difference| !is_new(difference));
+                    found.retain(|difference| !is_new(difference) && !is_emptied(difference));
                     if found.is_empty() || is_silent(template) && is_reasoned(reply) {
                         continue;
                     }

@@ -49,7 +49,10 @@ impl Command {
 fn list(mut all: Vec<VolumeRow>) -> String {
     all.sort_by(|a, b| a.name.cmp(&b.name));
     let rows = all.iter().map(|it| {
-        let [used, size, percent] = usage(it.used, it.total).map(number);
+        let [used, size, percent] = match (usage(it.used, it.total), it.unreported) {
+            (known, 0) => known.map(number),
+            ([_, size, _], _) => [number("unknown"), number(size), number("")],
+        };
         let partitions = number(it.data_partitions + it.meta_partitions);
         [
             text(&it.name),
@@ -82,7 +85,13 @@ async fn show(ctl: &Ctl, name: &str) -> Outcome {
         ("volume", text(&it.name)),
         ("owner", text(&it.owner)),
         ("state", state(&it.state)),
-        ("space", text(usage_text(it.used, it.total))),
+        (
+            "space",
+            text(match it.unreported {
+                0 => usage_text(it.used, it.total),
+                count => format!("unknown: {count} partitions have not reported"),
+            }),
+        ),
         ("inodes", text(it.inodes)),
         ("replicas", text(it.replicas)),
         ("zones", text(&it.zones)),

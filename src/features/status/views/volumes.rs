@@ -5,7 +5,7 @@ use crate::limits::GIB;
 use crate::model::{PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::partition::{Found, Trouble};
-use crate::plan::volume::{Facts, inode_count, used_bytes};
+use crate::plan::volume::{Facts, inode_count, unreported_partitions, used_bytes};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -18,6 +18,9 @@ pub struct VolumeRow {
     pub state: String,
     /// Bytes, of one replica.
     pub used: u64,
+    /// Partitions whose bytes are missing from that, because no replica has reported.
+    #[serde(default)]
+    pub unreported: usize,
     pub total: u64,
     pub inodes: u64,
     pub replicas: u8,
@@ -57,6 +60,7 @@ impl VolumeRow {
             owner: volume.owner.clone(),
             state: first_word(states, "ok"),
             used: used_bytes(cluster, volume),
+            unreported: unreported_partitions(cluster, volume),
             total: volume.capacity.saturating_mul(GIB),
             inodes: inode_count(cluster, volume),
             replicas: volume.dp_replica_num,
