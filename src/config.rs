@@ -428,8 +428,9 @@ impl Config {
             monitor_push_addr: r.text("monitorPushAddr").unwrap_or_default(),
             volume_force_deletion: r.flag("volForceDeletion", true),
             volume_deletion_dentry_threshold,
-            enable_direct_delete_volume: Some(r.flag("enableDirectDeleteVol", false))
-                .filter(|_| r.has("enableDirectDeleteVol")),
+            enable_direct_delete_volume: r
+                .has("enableDirectDeleteVol")
+                .then_some(r.flag("enableDirectDeleteVol", false)),
             raft_partition_can_use_different_port: r
                 .flag("raftPartitionCanUseDifferentPort", false),
             allow_multiple_replicas_on_same_machine: r

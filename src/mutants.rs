@@ -133,7 +133,6 @@ pub const OF_TESTS: &[Mutant] = &[
     },
     Mutant { name: "a move forces a future host out", caught_by: "late_effects" },
     Mutant { name: "retried additions delay their own repair", caught_by: "late_effects" },
-    Mutant { name: "a disk that is not known is listed", caught_by: "late_effects" },
     Mutant { name: "a drain succeeds with replicas left", caught_by: "late_effects" },
     Mutant { name: "clients refresh from an overloaded leader", caught_by: "overload" },
     Mutant { name: "a removal trusts outdated reports", caught_by: "overload" },

@@ -13,10 +13,11 @@ pub use case::{Chooser, Facts, NewReplica, Room, Site};
 pub use judge::{Case, Force, Overrides, Rule};
 
 use crate::capability::{MOVES, may_join};
+use crate::cluster::Cluster;
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::liveness::Liveness;
 use crate::maintenance::is_in_maintenance;
-use crate::model::{DataNode, Duty, MediaType, PartitionKind, PartitionStatus};
+use crate::model::{DataNode, Duty, MediaType, PartitionKey, PartitionKind, PartitionStatus};
 use crate::moves::drain;
 use crate::mutants::mutant;
 use crate::placement::{ZoneMap, domain, machine, same_machine};
@@ -292,7 +293,9 @@ fn lack_of_room(case: &Case<'_>) -> Option<ApiError> {
 static STRAY: Rule = Rule {
     is_broken: |&Case { cluster, node, replica }| {
         let mut strays = strays_on(cluster, node.kind, node.addr);
-        replica.partition.is_some_and(|id| strays.any(|it| it.of.1 == id))
+        replica.partition.is_some_and(|id| {
+            strays.any(|it| it.of.1 == id) && !has_just_left(cluster, (node.kind, id), node.addr)
+        })
     },
     force: always,
     text: |case| {
@@ -300,6 +303,19 @@ static STRAY: Rule = Rule {
             .more("it sets that aside at its next start, if the partition has all its replicas")
     },
 };
+
+/// A move has had the replica deleted, and the node's last report may be older than that.
+fn has_just_left(cluster: &Cluster<'_>, key: PartitionKey, addr: &str) -> bool {
+    const REPORTED_WITHIN_SECS: u64 = 300;
+    let past = cluster.state.past_moves.values().filter(|it| {
+        (it.kind, it.partition) == key
+            && it.ended.abs_diff(cluster.wall_secs) < REPORTED_WITHIN_SECS
+    });
+    let mut moves = past.map(|it| &it.last).chain(cluster.state.moves.get(&key).map(|it| &**it));
+    moves.any(|mv| {
+        mv.from == addr || mv.to.addr == addr || mv.attempts.iter().any(|it| it.to == addr)
+    })
+}
 
 /// A late deletion of the earlier replica would hit the new one.
 pub(crate) static LEFTOVER: Rule = Rule {

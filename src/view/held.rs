@@ -121,10 +121,7 @@ pub fn disks<'a>(
     }
     let on_disk = |id: &u64| {
         let record = record_of(PartitionId(*id))?;
-        let disk = match record.disk_on(addr).filter(|disk| !disk.is_empty()) {
-            None if mutant!("a disk that is not known is listed") => "",
-            disk => disk?,
-        };
+        let disk = record.disk_on(addr).filter(|disk| !disk.is_empty())?;
         Some(PartitionOnDisk { partition_id: *id, disk })
     };
     partitions.iter().map(on_disk).collect::<Option<_>>().unwrap_or_default()

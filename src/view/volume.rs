@@ -31,6 +31,7 @@ pub struct SimpleVolView {
     writable: BTreeMap<MediaType, usize>,
     need_to_lower_replica: bool,
     uids: List<UidSimple>,
+    limits_users: bool,
     latest_ver: u64,
     flow: FlowUse,
     pub(crate) blobstore_addr: String,
@@ -189,6 +190,7 @@ impl SimpleVolView {
                 .counts_of_volume(record.id)
                 .any(|(_, counts)| counts.wrong_host_number > 0),
             uids: uids(cluster, record),
+            limits_users: state.uid_spaces.get(&record.id).is_some_and(|it| !it.limits.is_empty()),
             latest_ver: state.version_lists.get(&record.id).map_or(0, |list| list.ver_seq),
             flow,
             blobstore_addr: String::new(),
@@ -252,7 +254,7 @@ impl Serialize for SimpleVolView {
         map.serialize_entry("EnableToken", &false)?;
         map.serialize_entry("EnablePosixAcl", &v.enable_posix_acl)?;
         // Only such a mount heeds the limits of users.
-        map.serialize_entry("EnableQuota", &(v.enable_quota || !self.uids.is_empty()))?;
+        map.serialize_entry("EnableQuota", &(v.enable_quota || self.limits_users))?;
         map.serialize_entry("EnableTransactionV1", &tx_mask::text(v.enable_transaction))?;
         map.serialize_entry("EnableTransaction", "off")?;
         map.serialize_entry("TxTimeout", &v.tx_timeout)?;

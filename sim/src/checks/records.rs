@@ -69,8 +69,8 @@ impl Kind {
             Kind::DataPartition | Kind::MetaPartition => {
                 &["Status", "Replicas", "IsRecover", "Forbidden", "Freeze", "LastDelReplicaTime"]
             }
-            // Texts for people.
-            Kind::Volume => &["CreateTime", "EnableTransaction"],
+            // Texts for people, and what a limit of a user turns on too.
+            Kind::Volume => &["CreateTime", "EnableTransaction", "EnableQuota"],
             Kind::DataNode | Kind::MetaNode | Kind::User => &[],
         }
     }

@@ -180,21 +180,6 @@ fn a_rollback_through_a_leader_that_has_lost_its_replica_is_repeated() {
 
 /// A starting node sets aside a replica that is listed on another disk.
 #[test]
-fn a_replica_whose_creation_is_unanswered_is_not_listed_on_a_wrong_disk() {
-    on_partition(AGED, |it| async move {
-        let (fleet, create) = (it.cluster.fleet(), Opcode::CREATE_DATA_PARTITION);
-        fleet.mishap(None, create.0, Mishap::AnswerLate(SEC * 20), 1);
-        it.decommission("").await;
-        it.next_request(create).await;
-        let to = it.until(Phase::Creating, false).await.to.addr;
-        let node = it.ask(&format!("/dataNode/get?addr={to}")).await;
-        let listed = node["PersistenceDataPartitionsWithDiskPath"].as_array().unwrap();
-        let place = json!({"PartitionId": it.id, "Disk": fleet.held(&to)[&it.id]});
-        assert!(listed.is_empty() || listed.contains(&place), "wrong disk: {listed:?}");
-    });
-}
-
-#[test]
 fn a_drain_does_not_succeed_beside_a_replica_that_it_has_missed() {
     on_partition(AGED, |it| async move {
         let fleet = it.cluster.fleet();

@@ -64,6 +64,13 @@ fn a_paused_leader_does_not_wake_up_as_one() {
 fn a_leader_that_has_just_been_cut_off_removes_no_replica() {
     on_partition(AGED, |it| async move {
         let (fleet, removal) = (it.cluster.fleet(), Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER);
+        // The first removal must not arrive before the test has seen that phase.
+        let slow = Latency { min: SEC / 200, max: SEC / 200, ..Latency::default() };
+        for master in it.cluster.masters() {
+            for (node, _) in it.cluster.nodes() {
+                it.cluster.world().change_link(*master, *node, |link| link.latency = slow);
+            }
+        }
         it.decommission("").await;
         it.until(Phase::Leaving, false).await;
         fleet.mishap(None, removal.0, Mishap::Refuse, 1_000);

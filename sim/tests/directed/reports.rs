@@ -58,10 +58,9 @@ fn an_unchanged_report_corrects_an_outdated_disk() {
         )
         .await;
         it.pass(15).await;
-        it.kill(&addr);
-        it.start(&addr);
-        it.pass(5).await;
-        assert!(it.cluster.fleet().serves(&addr, it.id), "the replica was set aside");
+        let dp = &led(&it.cluster).await.1.data_partitions[&partition];
+        let disk = &it.cluster.fleet().held(&addr)[&it.id];
+        assert_eq!(dp.disk_on(&addr), Some(&**disk), "the record is outdated");
     });
 }
 

@@ -80,7 +80,10 @@ class Damage:
             for node in nodes:
                 node.start()
         time.sleep(30)  # Until `ok-to-stop` knows of the restarts, and the logs are replayed.
-        count("events", JOINT_LOSS if until(pages.wrong_hosts, 10) else "replayed power loss")
+        is_lost = until(pages.wrong_hosts, 10)
+        # A node of v3.6.0 replays its log from the last truncation, so it hardly ever keeps a loss.
+        replays = "v3.6.0" in self.lab.get("/health", format="json")["NodeVersions"]
+        count("events", JOINT_LOSS if is_lost or replays else "replayed power loss")
         return Aftermath(self.faults, pages, dice, needs_scrub=False)
 
     def _may_lose_power(self) -> bool:

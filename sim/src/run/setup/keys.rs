@@ -146,7 +146,7 @@ mod tests {
         for (key, values) in DRAWN {
             for value in values {
                 let value: Value = serde_json::from_str(value).expect("JSON");
-                let file = json!({"clusterName": "c", "id": 1, "listen": 1, "peers": "1:c:1", "walDir": "w", "storeDir": "s", key: value});
+                let file = json!({"clusterName": "c", "id": 1, "listen": 1, "peers": "1:c:1", "walDir": "/w", "storeDir": "/s", key: value});
                 let (_, warnings) =
                     Config::parse("m.json", &file.to_string()).expect("a configuration");
                 assert_eq!(warnings, [], "{key}");

@@ -73,7 +73,7 @@ fn load_as(it: &OnPartition, addr: &str, index: u64, [inodes, dentries]: [u64; 2
 }
 
 #[test]
-fn a_meta_replica_leaves_exactly_if_its_copy_may_have_all_contents() {
+fn a_meta_replica_leaves_exactly_if_its_copy_has_the_same_contents() {
     const INDEX: u64 = 7;
     const COUNTS: [u64; 2] = [5, 4];
     for_all(|choose| {
@@ -90,10 +90,10 @@ fn a_meta_replica_leaves_exactly_if_its_copy_may_have_all_contents() {
             let request = format!("/metaPartition/decommission?id=1&addr={}", hosts[0]);
             let response = reply(&it.cluster, &it.env, &request).await;
             it.pass(90).await;
-            // A later entry may have deleted a file.
-            let may_be_right = index > INDEX || (index, counts) == (INDEX, COUNTS);
+            // Counts at an index that no old replica reaches prove nothing.
+            let is_right = (index, counts) == (INDEX, COUNTS);
             let has_left = !it.holders(Kind::Meta).contains(&hosts[0]);
-            assert_eq!(has_left, may_be_right, "{counts:?} at {index}: {response}");
+            assert_eq!(has_left, is_right, "{counts:?} at {index}: {response}");
         });
     });
 }
