@@ -1,5 +1,6 @@
 //! What moves of data replicas and of meta replicas have in common.
 
+use super::gate::Proof;
 use super::gate::may_be_expelled;
 use super::{
     Action, AfterAnswer, Answer, Ask, IN_DOUBT_FOR, LATE_MAX, Memory, MoveChange, Next, Reached,
@@ -102,7 +103,13 @@ impl<'a, P: Movable> MoveOf<'a, P> {
     pub fn in_doubt(&self) -> bool {
         let of_another =
             self.mv.term != self.term && !mutant!("doubts of the leader before are forgotten");
-        (self.memory.in_doubt || of_another) && !self.disproved()
+        // The record of a comparison does not settle a removal that was requested before it.
+        let Move { kind, task, phase, doubtful, .. } = *self.mv;
+        let before_comparison = doubtful
+            && (kind, phase) == (PartitionKind::Meta, Phase::Leaving)
+            && task != Task::Relay
+            && self.mv.extra.part::<Proof>().is_made;
+        (self.memory.in_doubt || of_another || before_comparison) && !self.disproved()
     }
 
     /// The leader still reports the recorded members long after the request: it was not executed.
