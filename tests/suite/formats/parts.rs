@@ -111,8 +111,19 @@ async fn assert_is_whole(fixture: &Fixture, lab: &mut Masters, store: &Path, end
     let changing = ["kept", "last-sizes", "muted", "overdue", "slow", "starts"];
     let stays = |(kind, name): &(&str, &str)| !ended.contains(kind) && !changing.contains(name);
     for (kind, name) in fixture.parts().filter(stays) {
-        assert!(find(&before, kind, name).is_some(), "{name}");
-        assert_eq!(find(&after, kind, name), find(&before, kind, name), "{name}");
+        let [old, new] = [&before, &after].map(|it| find(it, kind, name).expect(name));
+        assert!(keeps(new, old), "{name} was {old}, and is {new}");
+    }
+}
+
+/// They are equal, except that the leader may have added to lists, such as a leftover's backup.
+fn keeps(new: &Value, old: &Value) -> bool {
+    match (new, old) {
+        (Value::Array(new), Value::Array(old)) => new.starts_with(old),
+        (Value::Object(new), Value::Object(old)) => {
+            new.keys().eq(old.keys()) && old.iter().all(|(name, it)| keeps(&new[name], it))
+        }
+        _ => new == old,
     }
 }
 

@@ -79,11 +79,6 @@ pub fn set_transactions(p: &Params, volume: &mut Volume) -> Result<(), ApiError>
 /// `trashInterval`, minutes.
 pub fn trash_interval(p: &Params, present: i64) -> Result<i64, ApiError> {
     let minutes = p.valid_or("trashInterval", present)?;
-    // A client would empty the trash at once.
-    if minutes < 0 && minutes != present {
-        return Err(ApiError::param(format!("trash interval can't be negative, now {minutes}"))
-            .more("0 disables the trash"));
-    }
     if minutes > TRASH_INTERVAL_MAX {
         return Err(ApiError::param(format!(
             "trash interval can't great than {TRASH_INTERVAL_MAX}, now {minutes}"
