@@ -2,11 +2,11 @@
 //!
 //! The first host numbers new extents by a counter, which a copy derives from the extents that it gets. A
 //! meta node may repeat a deletion for days, and would destroy a new file with the same number. No report
-//! has the counter. So the master takes a number as a client does, and gives the heirs empty extents there.
+//! has the counter. So the master takes a number as a client does, and creates empty
+//! extents with such numbers on the replicas that may become the first host.
 
 use super::extents::{NORMAL, last_extent};
 use super::target::Target;
-use crate::go;
 use crate::master::replica::on;
 use crate::mutants::mutant;
 use crate::nodes::CallError;
@@ -37,10 +37,13 @@ pub(super) async fn hand_over(target: Target<'_>) -> Result<bool, ApiError> {
     for host in from {
         highest = highest.max(highest_on(target, host).await?);
     }
-    let free_number = async |above: u64| match take_number(target, first).await {
-        Ok(taken) => Ok(taken.max(above + 1)),
-        Err(CallError::Refused { .. }) => Ok(above + NUMBERS_SKIPPED),
-        Err(why) => Err(on(first)(why)),
+    let free_number = async |above: u64| {
+        target.confirm_leadership().await?;
+        match take_number(target, first).await {
+            Ok(taken) => Ok(taken.max(above + 1)),
+            Err(CallError::Refused { .. }) => Ok(above + NUMBERS_SKIPPED),
+            Err(why) => Err(on(first)(why)),
+        }
     };
     let free = free_number(highest).await?;
     let next_first = {
@@ -51,9 +54,9 @@ pub(super) async fn hand_over(target: Target<'_>) -> Result<bool, ApiError> {
     };
     let new = Some(&mv.to.addr).filter(|it| !it.is_empty());
     let mut has_raised = false;
-    for heir in next_first.into_iter().chain(new) {
-        if highest_on(target, heir).await?.max(FIRST_COUNT) < free - 1 {
-            raise(target, heir, [free, free_number(free).await?]).await?;
+    for host in next_first.into_iter().chain(new) {
+        if highest_on(target, host).await?.max(FIRST_COUNT) < free - 1 {
+            raise(target, host, [free, free_number(free).await?]).await?;
             has_raised = true;
         }
     }
@@ -84,15 +87,12 @@ async fn raise(
     host: &str,
     numbers @ [_, last]: [u64; 2],
 ) -> Result<(), ApiError> {
-    target.confirm_leadership().await?;
     let empty = |id| Extent { id, ..Extent::default() };
     let order = RepairExtentsRequest {
         extents_to_be_created: numbers.map(empty).into(),
         extents_to_be_repaired: Vec::new(),
     };
-    let body = go::json::to_vec(&order).expect("numbers and texts").into();
-    let request = Packet::request(Opcode::NOTIFY_REPLICAS_TO_REPAIR, 0, target.mv.partition, body);
-    target.master.call_plain(host, request).await.map_err(on(host))?;
+    target.send_to(host, Opcode::NOTIFY_REPLICAS_TO_REPAIR, 0, &order).await?;
     match highest_on(target, host).await? >= last {
         true => Ok(()),
         false => Err(ApiError::internal(format!(

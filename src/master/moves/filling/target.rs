@@ -119,11 +119,22 @@ impl<'a> Target<'a> {
         extent: u64,
         body: &impl Serialize,
     ) -> Result<(), ApiError> {
+        self.send_to(self.addr(), opcode, extent, body).await
+    }
+
+    /// The same for any replica of the partition.
+    pub async fn send_to(
+        &self,
+        host: &str,
+        opcode: Opcode,
+        extent: u64,
+        body: &impl Serialize,
+    ) -> Result<(), ApiError> {
         self.confirm_leadership().await?;
         let body = go::json::to_vec(body).expect("numbers and texts");
         let mut request = Packet::request(opcode, 0, self.mv.partition, body.into());
         request.header.extent_id = extent;
-        self.master.call_plain(self.addr(), request).await.map(drop).map_err(on(self.addr()))
+        self.master.call_plain(host, request).await.map(drop).map_err(on(host))
     }
 
     /// While a new replica is paused it copies nothing, whoever tells it to.
