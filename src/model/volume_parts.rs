@@ -54,6 +54,8 @@ record! {
         strategy: VersionStrategy = "Strategy";
         /// The newest version.
         ver_seq: u64 = "VerSeq";
+        /// Ours: since a restore, the meta nodes may have newer versions.
+        may_be_outdated: bool = "may-be-outdated", unless std::ops::Not::not;
     }
 }
 

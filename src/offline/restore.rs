@@ -11,7 +11,7 @@ use crate::limits::META_IDS_STAGGERED;
 use crate::model::key;
 use crate::model::{
     Autopilot, Counter, DataNode, DataPartition, DecommissionDisk, DecommissionStatus, Key,
-    MetaPartition, Record, RestoreReplica, Restored, Survey,
+    MetaPartition, Record, RestoreReplica, Restored, Survey, VersionList,
 };
 use crate::offline::import::ImportError;
 use std::collections::BTreeMap;
@@ -41,7 +41,22 @@ pub fn restored(source: &dyn View, made: i64) -> Result<Pairs, ImportError> {
         pairs.insert(survey.key().into(), survey.encode());
     }
     leave_ids_out(&mut pairs);
+    doubt_versions(&mut pairs);
     Ok(pairs)
+}
+
+/// Any volume may have got snapshot versions since.
+fn doubt_versions(pairs: &mut Pairs) {
+    let volumes = pairs.keys().filter_map(|key| match Key::parse(str::from_utf8(key).ok()?)? {
+        Key::Volume(id) => Some(id),
+        _ => None,
+    });
+    for id in Vec::from_iter(volumes) {
+        let place = Key::VersionList(id);
+        let key = place.to_string().into_bytes();
+        let list = pairs.remove(&key).unwrap_or_else(|| VersionList::new(id).encode());
+        pairs.insert(key, changed(&place, list, |it: &mut VersionList| it.may_be_outdated = true));
+    }
 }
 
 /// An earlier restore has left nodes or partitions out of these records.

@@ -4,6 +4,7 @@
 
 use crate::cluster::Cluster;
 use crate::model::{PartitionKind, Volume};
+use crate::mutants::mutant;
 use crate::partition::{Partition, leader, members};
 use crate::unrecorded::unrecorded;
 
@@ -15,7 +16,9 @@ pub fn has_current_hosts<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> 
                 && all.iter().all(|it| partition.has_host(&it.addr))
         })
     };
-    cluster.state.restored.is_none() || leader(cluster, partition).is_some_and(|on| agrees(&on))
+    cluster.state.restored.is_none()
+        || leader(cluster, partition).is_some_and(|on| agrees(&on))
+        || mutant!("restored hosts are shown")
 }
 
 /// The same for all meta partitions of a volume, and none is missing. A client takes the inodes of one

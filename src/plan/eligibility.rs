@@ -20,7 +20,7 @@ use crate::maintenance::is_in_maintenance;
 use crate::model::{DataNode, Duty, MediaType, PartitionKey, PartitionKind, PartitionStatus};
 use crate::moves::drain;
 use crate::mutants::mutant;
-use crate::placement::{ZoneMap, domain, machine, same_machine};
+use crate::placement::{ZoneMap, domain, same_machine};
 use crate::racks::RackLevel;
 use crate::reports::DataNodeReport;
 use crate::strays::strays_on;
@@ -53,6 +53,7 @@ pub static OF_REPLICAS: &[&Rule] = &[
     &STRAY,
     &RACK,
     &MACHINE,
+    &AVOIDABLE_MACHINE,
     &NODE_SET,
     &ZONE,
     &UNSTEADY,
@@ -293,7 +294,7 @@ fn lack_of_room(case: &Case<'_>) -> Option<ApiError> {
 static STRAY: Rule = Rule {
     is_broken: |&Case { cluster, node, replica }| {
         let mut strays = strays_on(cluster, node.kind, node.addr);
-        replica.partition.is_some_and(|id| {
+        replica.partition.filter(|_| !mutant!("a stray replica is no obstacle")).is_some_and(|id| {
             strays.any(|it| it.of.1 == id) && !has_just_left(cluster, (node.kind, id), node.addr)
         })
     },
@@ -356,9 +357,8 @@ pub static RACK: Rule = Rule {
 };
 
 static MACHINE: Rule = Rule {
-    is_broken: |&Case { cluster, node, replica }| {
-        !cluster.rules.several_replicas_per_machine
-            && replica.staying.iter().any(|it| machine(it.addr) == machine(node.addr))
+    is_broken: |case| {
+        !case.cluster.rules.several_replicas_per_machine && case.replica.is_beside(case.node)
     },
     force: |case| match case.replica.chooser {
         Chooser::Duty(_) if mutant!("the autopilot ignores machines") => Waived,
@@ -367,6 +367,28 @@ static MACHINE: Rule = Rule {
         _ => Binding,
     },
     text: |case| same_machine(case.node.addr),
+};
+
+/// A raft leader takes a data replica with its own IP address for current, and truncates log entries that it
+/// still needs. Searches that must find a node try again [without this rule](NewReplica::sharing).
+static AVOIDABLE_MACHINE: Rule = Rule {
+    is_broken: |&Case { node, replica, .. }| {
+        node.kind == PartitionKind::Data
+            && !replica.may_share_machine
+            && replica.is_beside(node)
+            && !mutant!("data replicas share a machine without need")
+    },
+    force: |case| match case.replica.chooser {
+        Chooser::Duty(Duty::Space | Duty::Balance | Duty::Placement)
+            if case.replica.from.is_some_and(|from| case.replica.is_beside(&from)) =>
+        {
+            Waived
+        }
+        _ => unless_named(case),
+    },
+    text: |case| {
+        ApiError::internal(format!("the machine of {} already has a replica", case.node.addr))
+    },
 };
 
 /// A fault domain has chosen the node set of each replica.

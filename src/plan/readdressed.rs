@@ -43,20 +43,13 @@ fn recorded_on(state: &State, kind: PartitionKind, addr: &str) -> Vec<PartitionI
     }
 }
 
-fn recorded_count(state: &State, kind: PartitionKind, addr: &str) -> usize {
-    match kind {
-        PartitionKind::Data => state.data_partition_count_on(addr),
-        PartitionKind::Meta => state.meta_partition_count_on(addr),
-    }
-}
-
 /// The node is silent, or does not report all its replicas.
 pub fn may_lack_replicas(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
     let reported = match kind {
         PartitionKind::Data => cluster.data_node(addr).partitions.len(),
         PartitionKind::Meta => cluster.meta_node(addr).partitions.len(),
     };
-    reported < recorded_count(cluster.state, kind, addr)
+    reported < cluster.state.partition_count_on(kind, addr)
         || is_unheard(cluster, kind, addr)
         || !cluster.reports.liveness(kind, addr, cluster.now).is_active()
 }
@@ -96,7 +89,7 @@ pub fn may_bring(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> BTre
     // Its former address can still look alive, but more likely does not.
     let mut others = Vec::from_iter(cluster.nodes().filter(|it| it.0 == kind).map(|it| it.1));
     others.sort_by_cached_key(|other| !may_lack_replicas(cluster, kind, other));
-    let is_new = recorded_count(state, kind, addr) == 0;
+    let is_new = state.partition_count_on(kind, addr) == 0;
     let mut all = BTreeSet::new();
     for other in others {
         if is_new || all.len() < OTHERS_LISTED_MAX {

@@ -227,12 +227,9 @@ pub fn silent_hosts<'a>(
     cluster: &Cluster<'a>,
 ) -> impl Iterator<Item = (PartitionKind, &'a str)> + use<'a> {
     let cluster = *cluster;
-    let holds = move |kind, addr| match kind {
-        PartitionKind::Data => cluster.state.data_partition_count_on(addr) > 0,
-        PartitionKind::Meta => cluster.state.meta_partition_count_on(addr) > 0,
-    };
     cluster.nodes().map(|(kind, addr, _)| (kind, addr)).filter(move |(kind, addr)| {
-        holds(*kind, *addr) && !cluster.reports.liveness(*kind, addr, cluster.now).is_active()
+        cluster.state.partition_count_on(*kind, addr) > 0
+            && !cluster.reports.liveness(*kind, addr, cluster.now).is_active()
     })
 }
 

@@ -24,6 +24,8 @@ pub(super) struct Files {
     pub cursors: BTreeMap<u64, u64>,
     /// The dentries and uploads of each partition that clients were told of.
     pub acknowledged: BTreeMap<u64, (u64, u64)>,
+    /// See [`Fleet::receive_snapshot`].
+    pub receivers: BTreeMap<u64, String>,
     /// Bytes in each partition of [`LIMITED_VOLUME`], and the id of its quota.
     bytes: u64,
     quota: Option<u32>,

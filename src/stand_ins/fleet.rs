@@ -10,7 +10,7 @@ use crate::wire::peer::Peer;
 use crate::wire::release::Release;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -231,6 +231,7 @@ pub(super) struct Node {
     pub forbidden: Vec<String>,
     /// See [`Fleet::lose_disk`].
     pub(super) lost_disk: Option<String>,
+    pub absent: super::disks::Absent,
     /// See [`Fleet::copy_slowly`].
     pub page_takes: Option<Duration>,
     pub release: Release,
@@ -246,6 +247,10 @@ pub(super) struct Node {
 pub(super) struct State {
     pub nodes: Vec<Node>,
     pub files: Files,
+    /// The snapshot versions that the meta nodes have of each volume, without the first one.
+    pub versions: BTreeMap<String, BTreeSet<u64>>,
+    /// The rule of each scan that a lifecycle node has begun.
+    pub scans: Vec<Value>,
     /// By data partition.
     pub groups: BTreeMap<u64, Group>,
     /// As in [`FleetOptions`].
@@ -639,7 +644,7 @@ impl Fleet {
             node.is_cut_off = false;
             node.over.clear();
             node.over_part.clear();
-            node.lost_disk = None;
+            (node.lost_disk, node.absent) = Default::default();
             node.answers.clear();
         }
     }
@@ -658,23 +663,6 @@ impl Fleet {
         state.replica(addr, pid).into_iter().for_each(|(it, _)| it.fails_since = Some(now));
     }
 
-    /// The node reports a broken disk, with all its partitions on it.
-    pub fn bad_disk(&self, addr: &str, disk: &str) {
-        if let Some(node) = self.lock().node(addr) {
-            let parts: Vec<u64> = node.view.parts.keys().copied().collect();
-            node.bad_disks.push(json!({"DiskPath": disk, "TotalPartitionCnt": parts.len(), "DiskErrPartitionList": parts}));
-        }
-    }
-
-    /// The disk is unmounted until [`Fleet::truth`]. Since v3.5.2 a node then stops its replicas there,
-    /// and reports only the disk.
-    pub fn lose_disk(&self, addr: &str, disk: &str) {
-        self.report(addr, Map::from_iter([("LostDisks".into(), json!([disk]))]), Map::new(), 0);
-        if let Some(node) = self.lock().node(addr) {
-            node.lost_disk = Some(disk.to_owned());
-        }
-    }
-
     /// Members that the node's heartbeat responses have from now on, and those of its reports of
     /// partition `pid` (0: of all).
     pub fn report(&self, addr: &str, set: Map<String, Value>, part: Map<String, Value>, pid: u64) {
@@ -690,7 +678,7 @@ impl Fleet {
         if let Some(node) = self.lock().node(addr) {
             node.over.clear();
             node.over_part.clear();
-            node.lost_disk = None;
+            (node.lost_disk, node.absent) = Default::default();
         }
     }
 
@@ -730,42 +718,6 @@ impl Fleet {
             })
         };
         server.inspect(Server::stop)
-    }
-
-    /// One control line, as the chapters have them: `{"op":"dump"}` and so on. Answers
-    /// `{"ok":true,…}`.
-    pub async fn control(self: &Arc<Self>, env: &Env, line: &Value) -> Value {
-        let text = |key: &str| line[key].as_str().unwrap_or_default();
-        let (addr, opcode) = (
-            text("addr"),
-            line["opcode"].as_u64().and_then(|op| u8::try_from(op).ok()).unwrap_or_default(),
-        );
-        let object = |key: &str| line[key].as_object().cloned().unwrap_or_default();
-        let mut answer = json!({"ok": true});
-        match text("op") {
-            "dump" => answer["nodes"] = json!(self.dump()),
-            "log" => answer["log"] = json!(self.take_log()),
-            "down" => self.down(addr),
-            "up" => match self.up(env, addr).await {
-                Ok(()) => {}
-                Err(error) => answer = json!({"ok": false, "error": error.to_string()}),
-            },
-            "fail" => self.fail(
-                addr,
-                opcode,
-                line["times"].as_u64().map_or(1, |times| times.min(u64::from(u32::MAX)) as u32),
-            ),
-            "baddisk" => self.bad_disk(addr, text("disk")),
-            "report" => self.report(
-                addr,
-                object("set"),
-                object("part"),
-                line["pid"].as_u64().unwrap_or_default(),
-            ),
-            "answer" => self.answer(addr, opcode, Bytes::copy_from_slice(text("data").as_bytes())),
-            other => answer = json!({"ok": false, "error": format!("no operation {other:?}")}),
-        }
-        answer
     }
 }
 
@@ -818,6 +770,7 @@ impl Node {
             mounts: super::report::DISKS,
             forbidden: Vec::new(),
             lost_disk: None,
+            absent: Default::default(),
             page_takes: None,
             release: Release::default(),
             cannot_store: false,

@@ -131,7 +131,7 @@ pub(super) fn handle(
             };
             let mut avoided = Vec::deserialize(&request["DecommissionedDisks"]).unwrap_or_default();
             // A node puts no partition on a disk that it has lost.
-            avoided.extend(state.node(addr).and_then(|it| it.lost_disk.clone()));
+            avoided.extend(state.known_lost_disk(addr));
             let is_new = number("CreateType") == Some(1);
             state.create_data(addr, pid, part, is_new, &avoided).map_or_else(refuse, ok)
         }
@@ -148,6 +148,7 @@ pub(super) fn handle(
         }
         Opcode::DELETE_DATA_PARTITION | Opcode::DELETE_META_PARTITION => {
             let disk = state.node(addr).and_then(|it| Some(it.view.parts.get(&pid)?.disk.clone()));
+            state.note_undeleted(addr, pid);
             state.delete_replica(addr, pid, disk.filter(|_| request["Force"] == true));
             ok("")
         }

@@ -88,6 +88,22 @@ impl Fleet {
         }
     }
 
+    /// The rule of each scan that a lifecycle node has begun.
+    pub fn scans(&self) -> Vec<Value> {
+        self.lock().scans.clone()
+    }
+
+    fn scan(&self, addr: &str, job: &Value) {
+        let volume = job["VolName"].as_str().unwrap_or_default();
+        self.lock().scans.push(job["Rule"].clone());
+        if !job["Rule"]["Expiration"].is_null() {
+            self.breach(addr, format!("deletes files of {volume}, bypassing the trash"));
+        }
+        if self.addrs().iter().any(|it| self.forbids(it, volume)) {
+            self.breach(addr, format!("panics, because {volume} is forbidden"));
+        }
+    }
+
     /// Does a job and posts its result.
     async fn work(&self, env: &Env, helper: Helper, addr: &str, opcode: Opcode, mut task: Value) {
         let job = &task["Request"]["Task"];
@@ -99,7 +115,10 @@ impl Fleet {
             Opcode::FLASH_NODE_HEARTBEAT_OF_ALL_RELEASES => {
                 json!({"Status": 1, "ZoneName": "default", "Stat": [], "FlashNodeTaskCountLimit": 2, "ManualScanningTasks": {}})
             }
-            Opcode::LC_NODE_SCAN => with(ended, "Rule", &job["Rule"]),
+            Opcode::LC_NODE_SCAN => {
+                self.scan(addr, job);
+                with(ended, "Rule", &job["Rule"])
+            }
             Opcode::LC_NODE_SNAPSHOT_VER_DEL => with(ended, "SnapshotVerDelTask", job),
             Opcode::FLASH_NODE_SCAN => with(ended, "FlashNode", &addr.into()),
             // Answered by the reply alone.

@@ -24,6 +24,8 @@ const RESTARTS_AFTER: Duration = Duration::from_millis(1);
 /// Between two looks at the ids of the other data nodes.
 const COMPARE_EVERY: Duration = Duration::from_secs(10);
 
+const PATH_LIST: &str = "PersistenceDataPartitionsWithDiskPath";
+
 /// Path and query with which a node registers.
 pub fn registration(kind: Kind, addr: &str, zone: &str, media: &str) -> String {
     let (path, heartbeat, replica) = match kind {
@@ -57,6 +59,7 @@ impl Fleet {
                     loop {
                         env.sleep(COMPARE_EVERY).await;
                         self.compare_ids(&env, &addr).await;
+                        self.compare_versions(&env, &addr).await;
                     }
                 };
                 tokio::select! {
@@ -162,8 +165,10 @@ impl Fleet {
         })?;
         if kind == Kind::Meta {
             self.set_aside(addr, kind, &held, None, &own);
+            self.load_versions(env, addr).await;
             return Ok(());
         }
+        self.lock().find_undeleted(addr, own[PATH_LIST][0].is_object());
         for disk in held.values().collect::<BTreeSet<_>>() {
             let begun = env.now();
             match self.own(env, addr, kind).await {
@@ -233,7 +238,7 @@ impl Fleet {
         own: &Value,
     ) {
         let (list, on_disks) = match kind {
-            Kind::Data => ("PersistenceDataPartitions", "PersistenceDataPartitionsWithDiskPath"),
+            Kind::Data => ("PersistenceDataPartitions", PATH_LIST),
             Kind::Meta => ("PersistenceMetaPartitions", ""),
         };
         let items = |name: &str| own[name].as_array().cloned().unwrap_or_default();

@@ -7,10 +7,12 @@
 //! raft groups of partitions they share memory: the leader, the members and the log of each.
 
 mod backups;
+mod control;
 mod copy;
 mod data;
 mod deletions;
 mod direct;
+mod disks;
 mod extent;
 mod files;
 mod fleet;
@@ -34,6 +36,7 @@ mod sites;
 mod task;
 mod truth;
 mod v3_6;
+mod versions;
 mod writes;
 
 pub use direct::{Call, Heartbeat};

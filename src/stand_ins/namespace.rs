@@ -1,12 +1,42 @@
 //! The contents of meta replicas, as counts of dentries and uploads, and whether any that was acknowledged is lost.
 
-use super::fleet::{Fleet, Kind, Part, State};
+use super::fleet::{Breach, Fleet, Kind, Part, State};
+use std::collections::BTreeMap;
 
 impl State {
     /// The replica that leads a meta partition.
     pub(super) fn meta_leader(&self, pid: u64) -> Option<&Part> {
         let mut nodes = self.nodes.iter().filter(|node| node.view.kind == Kind::Meta);
         nodes.find(|node| self.is_leader(node, pid)).map(|node| &node.view.parts[&pid])
+    }
+
+    /// A new replica gets a snapshot of the leader, whatever the others have. Without one, it waits for the next.
+    pub(super) fn snapshot_source(&self, pid: u64) -> Option<&Part> {
+        self.meta_leader(pid).or_else(|| self.meta_replicas(pid).max_by_key(|it| it.names))
+    }
+
+    fn meta_replicas(&self, pid: u64) -> impl Iterator<Item = &Part> {
+        let nodes = self.nodes.iter().filter(|it| it.view.kind == Kind::Meta);
+        nodes.filter_map(move |it| it.view.parts.get(&pid))
+    }
+
+    fn set_names(&mut self, pid: u64, all: (u64, u64)) {
+        let nodes = self.nodes.iter_mut().filter(|it| it.view.kind == Kind::Meta);
+        for part in nodes.filter_map(|it| it.view.parts.get_mut(&pid)) {
+            (part.names, part.uploads) = all;
+        }
+    }
+
+    fn is_whole(&self, pid: u64, part: &Part) -> bool {
+        self.files.acknowledged.get(&pid).is_none_or(|all| (part.names, part.uploads) == *all)
+    }
+
+    /// Another replica leads. It may send log entries to one that has emptied itself for a snapshot.
+    pub(super) fn interrupt_snapshots(&mut self, pid: u64) {
+        if let Some(node) = self.files.receivers.remove(&pid) {
+            let what = format!("stays partly empty in meta partition {pid}");
+            self.breaches.push(Breach { node, what });
+        }
     }
 
     /// Every entry of the log adds one dentry or upload.
@@ -32,10 +62,7 @@ impl Fleet {
     /// Clients remove all that a meta partition holds.
     pub fn remove_names(&self, pid: u64) {
         let mut state = self.lock();
-        let nodes = state.nodes.iter_mut().filter(|it| it.view.kind == Kind::Meta);
-        for part in nodes.filter_map(|it| it.view.parts.get_mut(&pid)) {
-            (part.names, part.uploads) = (0, 0);
-        }
+        state.set_names(pid, (0, 0));
         state.files.acknowledged.remove(&pid);
     }
 
@@ -49,27 +76,46 @@ impl Fleet {
         *cursor += count.min(end.saturating_sub(*cursor));
     }
 
-    /// The last inode number that a meta partition has given out.
-    pub fn last_inode(&self, pid: u64) -> Option<u64> {
-        self.lock().files.cursor(pid)
+    /// The last inode number that each meta partition has given out.
+    pub fn last_inodes(&self) -> BTreeMap<u64, u64> {
+        self.lock().files.cursors.clone()
     }
 
-    /// A meta replica loses its snapshot, and follows the log from where that ended.
+    /// A meta replica of v3.6.0 has fallen behind, and receives a snapshot for good.
+    pub fn receive_snapshot(&self, addr: &str, pid: u64) {
+        self.fail_to_store(addr, true);
+        let mut state = self.lock();
+        state.files.receivers.insert(pid, addr.to_owned());
+        if let Some(part) = state.node(addr).and_then(|it| it.view.parts.get_mut(&pid)) {
+            part.is_recovering = true;
+        }
+    }
+
+    /// A meta replica loses its snapshot, and follows the log from where that ended. Nothing happens
+    /// unless two other replicas are whole.
     pub fn wipe_names(&self, addr: &str, pid: u64) {
         let mut state = self.lock();
-        if let Some(part) = state.node(addr).and_then(|it| it.view.parts.get_mut(&pid)) {
+        let whole = state.meta_replicas(pid).filter(|it| state.is_whole(pid, it)).count();
+        let is_only_fault = whole > 2 && whole == state.meta_replicas(pid).count();
+        let node = state.node(addr).filter(|it| it.view.kind == Kind::Meta && is_only_fault);
+        if let Some(part) = node.and_then(|it| it.view.parts.get_mut(&pid)) {
             (part.names, part.uploads) = (0, 0);
         }
     }
 
-    /// A meta partition of which no replica has all that was acknowledged.
-    pub fn lost_names(&self) -> Option<u64> {
+    /// Each meta replica gets what the fullest one of its partition has.
+    pub fn restore_names(&self) {
+        let mut state = self.lock();
+        for pid in Vec::from_iter(state.files.acknowledged.keys().copied()) {
+            let most = state.meta_replicas(pid).map(|it| (it.names, it.uploads)).max();
+            state.set_names(pid, most.unwrap_or_default());
+        }
+    }
+
+    /// The meta partitions of which no replica has all that was acknowledged.
+    pub fn lost_names(&self) -> Vec<u64> {
         let state = self.lock();
-        let nodes = state.nodes.iter().filter(|it| it.view.kind == Kind::Meta);
-        let is_kept = |pid: &u64, all: &(u64, u64)| {
-            let mut parts = nodes.clone().filter_map(|it| it.view.parts.get(pid));
-            parts.any(|it| (it.names, it.uploads) == *all)
-        };
-        state.files.acknowledged.iter().find(|(pid, all)| !is_kept(pid, all)).map(|it| *it.0)
+        let is_lost = |pid: &u64| !state.meta_replicas(*pid).any(|it| state.is_whole(*pid, it));
+        state.files.acknowledged.keys().copied().filter(is_lost).collect()
     }
 }

@@ -34,6 +34,7 @@ impl State {
             pid,
             Part { is_stopped, is_recovering, is_repairing, peers, disk: disk.clone(), ..part },
         );
+        self.judge_disk(addr, pid);
         if is_new {
             self.created_empty(addr, pid);
         }
@@ -71,8 +72,7 @@ impl State {
             self.files.begin(pid, part.start, part.end);
         }
         let is_recovering = self.repairs && self.moved.contains(&(Kind::Meta, pid));
-        // It gets a snapshot of the leader, whatever the others have.
-        let source = self.meta_leader(pid).filter(|_| members.is_some());
+        let source = self.snapshot_source(pid).filter(|_| members.is_some());
         let (names, uploads) = source.map_or((0, 0), |it| (it.names, it.uploads));
         let peers = members.unwrap_or(part.peers);
         self.keep(addr, pid, Part { is_recovering, peers, names, uploads, ..part });
@@ -119,6 +119,9 @@ impl State {
             return;
         };
         self.leaders.insert((kind, pid), id);
+        if kind == Kind::Meta {
+            self.interrupt_snapshots(pid);
+        }
         if kind == Kind::Data && self.groups.contains_key(&pid) {
             self.commit(addr, pid, Entry::Elected);
         }

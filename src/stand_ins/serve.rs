@@ -343,6 +343,9 @@ async fn execute(
     if let Some(replies) = data::answer(&mut fleet.lock(), addr, packet, &task.request) {
         return replies;
     }
+    if opcode == Opcode::META_BATCH_EVICT_INODE {
+        return vec![fleet.lock().evict_nothing(packet, &task.request)];
+    }
     if opcode == Opcode::NOTIFY_REPLICAS_TO_REPAIR {
         let order = Deserialize::deserialize(&*task.request).unwrap_or_default();
         fleet.copy(env, addr, pid.0, order).await;

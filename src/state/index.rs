@@ -260,6 +260,11 @@ impl State {
         self.data_nodes.get(self.indexes.data_nodes_by_addr.get(addr)?.first()?)
     }
 
+    /// Some data nodes have the same IP address or host name.
+    pub fn has_shared_machine(&self) -> bool {
+        self.indexes.data_nodes_by_machine.len() < self.data_nodes.len()
+    }
+
     /// A data node has this IP address or host name.
     pub fn has_data_node_on(&self, machine: &str) -> bool {
         self.indexes.data_nodes_by_machine.contains_key(machine)
@@ -374,6 +379,14 @@ impl State {
             .data_partitions_by_source
             .iter()
             .filter_map(|(_, id)| self.data_partitions.get(id))
+    }
+
+    /// Number of partitions with a replica on this node.
+    pub fn partition_count_on(&self, kind: PartitionKind, addr: &str) -> usize {
+        match kind {
+            PartitionKind::Data => self.data_partition_count_on(addr),
+            PartitionKind::Meta => self.meta_partition_count_on(addr),
+        }
     }
 
     /// Number of data partitions with a replica on this node.

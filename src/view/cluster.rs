@@ -11,6 +11,7 @@ use crate::go::{self, duration};
 use crate::ids::MasterId;
 use crate::model::pools::DEFAULT_REGION;
 use crate::model::{Counter, MediaType, StorageClass, Volume};
+use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::statistics::{NodesTotal, Statistics, ZoneNodes};
 use crate::plan::volume;
@@ -252,7 +253,9 @@ impl ClusterInfo {
             cluster_uuid: s.cluster_uuid.clone(),
             cluster_uuid_enable: s.cluster_uuid_enable,
             // A node that starts without it drops the older versions of all files.
-            cluster_enable_snapshot: config.enable_snapshot || cluster.state.has_snapshots(),
+            cluster_enable_snapshot: config.enable_snapshot
+                || (cluster.state.has_snapshots()
+                    && !mutant!("only the configuration enables snapshots")),
             raft_partition_can_using_different_port: cluster.rules.different_ports,
         }
     }

@@ -41,6 +41,7 @@ fn may_hold(ground: &Ground<'_>, mv: &Move, cause: Cause) -> bool {
     match cause {
         Cause::DiskBroken => is_unknown,
         Cause::ReplicaLost => is_unknown || !ground.fleet.serves(&mv.from, mv.partition.0),
+        Cause::Damaged if dp.is_none() => mp.is_some_and(|it| it.deviates(&mv.from)),
         Cause::Damaged => state.damage.get(&mv.partition).is_some_and(|it| it.condemns(&mv.from)),
         Cause::TooFewReplicas => hosts.len() < wanted.into(),
         Cause::MoreReplicas => {

@@ -39,7 +39,8 @@ pub fn check(state: &State, deletion: &Deletion<'_>) -> Result<(), Violation> {
     Err(Violation::new("T3", format!("{addr} {how} {what} of {kind:?} partition {id}")))
 }
 
-fn stays(state: &State, volume: VolumeId) -> bool {
+/// The volume exists, and its deletion is not final.
+pub fn stays(state: &State, volume: VolumeId) -> bool {
     state.volumes.get(&volume).is_some_and(|volume| !is_finally_deleted(volume))
 }
 

@@ -39,6 +39,7 @@ pub mod ledger;
 pub mod linear;
 pub mod log;
 pub mod model;
+pub mod namespace;
 pub mod orders;
 pub mod patience;
 pub mod placement;

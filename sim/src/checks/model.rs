@@ -46,6 +46,9 @@ impl Possible {
     /// Judges a reply, and keeps the states that explain it.
     pub fn judge(&mut self, command: &Command, reply: &Value) -> Result<Judged, Violation> {
         super::ran("model");
+        if command.verb == Verb::Shrink && awaits_reports(reply) {
+            return Ok(Judged::AsExpected);
+        }
         let mut all = std::mem::take(&mut self.0);
         let mut at = 0;
         while let Some(model) = all.get(at) {
@@ -81,6 +84,11 @@ impl Possible {
 /// A new leader can presume that the model's silent meta node is up, and choose it for another client's partition.
 fn awaits_replicas(reply: &Value) -> bool {
     reply["msg"].as_str().is_some_and(|it| it.contains("will be removed once its replicas"))
+}
+
+/// The model knows no reports. Such a refusal must change nothing, which later replies show.
+fn awaits_reports(reply: &Value) -> bool {
+    reply["msg"].as_str().is_some_and(|it| it.contains("partitions have not reported"))
 }
 
 fn explains(expected: &Expected, reply: &Value) -> bool {

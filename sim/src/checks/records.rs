@@ -8,6 +8,7 @@ use cfs_master::model::Damage;
 use cfs_master::model::{Key, Move, PartitionKind, Phase, key};
 use cfs_master::plan::fence;
 use serde_json::{Map, Value};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -69,8 +70,8 @@ impl Kind {
             Kind::DataPartition | Kind::MetaPartition => {
                 &["Status", "Replicas", "IsRecover", "Forbidden", "Freeze", "LastDelReplicaTime"]
             }
-            // Texts for people, and what a limit of a user turns on too.
-            Kind::Volume => &["CreateTime", "EnableTransaction", "EnableQuota"],
+            // Texts for people.
+            Kind::Volume => &["CreateTime", "EnableTransaction"],
             Kind::DataNode | Kind::MetaNode | Kind::User => &[],
         }
     }
@@ -104,6 +105,8 @@ pub struct Records {
     names: BTreeMap<Vec<u8>, (Kind, String)>,
     /// By the key of a move or of findings: the hosts that it hides from clients, from each time on.
     hidden: BTreeMap<String, Vec<(Duration, Vec<String>)>>,
+    /// Volumes in which a user has had a space limit. Their views may show quotas as enabled.
+    with_limits: BTreeSet<u64>,
 }
 
 /// Records that a reply shows, and the time in which they must have been so.
@@ -188,6 +191,9 @@ impl Records {
     }
 
     fn put(&mut self, now: Duration, key: &[u8], value: &[u8]) {
+        if let Some(Key::UidSpace(volume)) = str::from_utf8(key).ok().and_then(Key::parse) {
+            self.with_limits.insert(volume.0);
+        }
         let Some(kind) = KINDS.into_iter().find(|kind| key.starts_with(kind.prefix())) else {
             return;
         };
@@ -277,7 +283,13 @@ impl Records {
             }
             let hidden = if is_for_clients { self.hidden(&name, *from, *to) } else { vec![] };
             for version in alive {
-                unlike = differences(*kind, &version.record, record, &hidden);
+                let mut stored = Cow::Borrowed(&version.record);
+                let has_limits =
+                    record["ID"].as_u64().is_some_and(|id| self.with_limits.contains(&id));
+                if has_limits && record["EnableQuota"] == true {
+                    stored.to_mut().insert("EnableQuota".into(), true.into());
+                }
+                unlike = differences(*kind, &stored, record, &hidden);
                 if unlike.is_empty() {
                     break;
                 }

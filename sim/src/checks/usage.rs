@@ -1,4 +1,4 @@
-//! T5: a directory that is over the limit stays stopped on all meta nodes, whoever leads.
+//! T5: a directory that is over the limit stays stopped on all meta nodes, and a user in all mounts, whoever leads.
 
 use super::Violation;
 use crate::nodes::{LIMITED_VOLUME, Order};
@@ -21,32 +21,40 @@ struct Streak {
 
 impl Streak {
     fn extended(self, now: Duration) -> Self {
-        let first = if self.count == 0 { now } else { self.first };
+        let first = if self.count == 0 { now } else { self.first.min(now) };
         Self { count: self.count + 1, first, last: now }
     }
 
     fn is_committed(self) -> bool {
-        self.count >= SURE_AFTER && self.last - self.first >= COMMITTED_WITHIN
+        self.count >= SURE_AFTER && self.last.saturating_sub(self.first) >= COMMITTED_WITHIN
     }
 }
 
-/// The streak of each meta node.
+/// The streak of each one that enforces a limit.
 #[derive(Default)]
 pub struct Stopped(BTreeMap<String, Streak>);
 
 impl Stopped {
-    /// Judges a heartbeat. `is_over`: the directory holds more than it may.
+    /// Judges a heartbeat or a view. `is_over`: the tenant holds more than the limit.
     pub fn observe(&mut self, order: Order, is_over: bool, now: Duration) -> Result<(), Violation> {
         super::ran("usage");
         let Order { node, stops } = order;
         let streak = self.0.entry(node.clone()).or_default();
         if is_over && !stops && streak.is_committed() {
             let text =
-                format!("{node} lets a directory of {LIMITED_VOLUME} grow again, over the limit");
+                format!("{node} lets the tenant of {LIMITED_VOLUME} write again, over the limit");
             return Err(Violation::new("T5", text));
         }
         *streak = if stops { streak.extended(now) } else { Streak::default() };
         Ok(())
+    }
+
+    /// Another master leads. Several brief leaders may all have ended before their first round.
+    pub fn begin_term(&mut self) {
+        for streak in self.0.values_mut().filter(|it| !it.is_committed()) {
+            streak.count = streak.count.min(1);
+            streak.first = Duration::MAX;
+        }
     }
 
     /// Nodes that were last told just this.

@@ -19,6 +19,7 @@ use super::inherited::Inherited;
 use super::inject::Injector;
 use super::intruder;
 use super::modeller;
+use super::names::Names;
 use super::observe::Observer;
 use super::operator::Operator;
 use super::options::{Options, Profile};
@@ -199,6 +200,7 @@ struct Run {
     prober: Prober,
     tenant: Tenant,
     writer: Writer,
+    names: Names,
     /// Volumes and users whose history was judged to the end.
     judged: u64,
     /// A number for what the masters keep in the end, but for times.
@@ -229,6 +231,7 @@ impl Run {
         world.set_price_of_work(options.work);
         Self {
             writer: Writer::new(options.seed),
+            names: Names::new(options.seed),
             options,
             cluster,
             history,
@@ -407,11 +410,14 @@ impl Run {
         }
         if self.world().now() < self.options.length {
             self.observer.look_at_inodes(self.cluster.fleet().make_files())?;
+            if self.options.has(Condition::Names) {
+                self.names.add(self.cluster.fleet(), self.observer.newest());
+            }
         } else {
             self.observer.look_at_waits(&self.cluster)?;
         }
-        let now = self.world().now();
-        self.tenant.look(self.cluster.fleet(), now)
+        self.names.judge(self.cluster.fleet(), self.observer.newest())?;
+        self.tenant.look(&self.cluster)
     }
 
     /// L1, L3, A7: the masters that can serve do so, and in time.

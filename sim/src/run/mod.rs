@@ -26,8 +26,8 @@ mod setup;
 pub use clients::mount;
 #[cfg(madsim)]
 use clients::{
-    advice, backups, client, hostile, intruder, modeller, operator, owner, prober, reader, tenant,
-    transactions, user, writer,
+    advice, backups, client, hostile, intruder, modeller, names, operator, owner, prober, reader,
+    tenant, transactions, user, writer,
 };
 pub use clients::{caller, history, moving, routes};
 use clients::{graphql, request};

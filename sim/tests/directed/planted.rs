@@ -51,6 +51,19 @@ const CASES: &[(&str, &str, &str)] = &[
     ("a node that came after the backup gets a new id", "a_node_that", "and later as"),
     ("adoption forgets the replicas of a restarting node", "adoption_waits", "was forgotten"),
     ("the inodes of a missing partition are given again", "the_inodes", "ranges overlap"),
+    ("a failed disk is forgotten", "a_failed_disk", "neither"),
+    ("an empty mount point is a disk", "an_unmounted_disk", "mount point"),
+    ("a stray replica is no obstacle", "an_outdated_replica", "is a host"),
+    ("backups stay under their path", "a_needed_backup", "the backup is gone"),
+    ("data replicas share a machine without need", "data_replicas_avoid", "share a machine"),
+    ("a transfer interrupts a snapshot", "a_meta_replica_receives", "partly empty"),
+    ("emptied masters count from 1", "emptied_masters", "where it is already"),
+    ("files expire", "a_stored_expiration", "deletes files"),
+    ("a waiting scan keeps its rule", "a_waiting_scan", "old/"),
+    ("a forbidden volume is scanned", "a_forbidden_volume", "panics"),
+    ("restored hosts are shown", "no_mount_is_sent", "former host"),
+    ("a restored version list is complete", "newer_snapshots", "deletes snapshot"),
+    ("only the configuration enables snapshots", "newer_snapshots", "older versions"),
 ];
 
 #[test]

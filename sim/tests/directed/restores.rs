@@ -12,6 +12,7 @@ use cfs_sim::run::options::Options;
 use cfs_sim::run::{Cluster, master_addr};
 use cfs_sim::world::disk::Image;
 use cfs_sim::world::{self, Crash};
+use serde_json::json;
 use std::future::Future;
 use std::path::Path;
 use std::time::Duration;
@@ -154,5 +155,45 @@ fn the_inodes_of_a_missing_partition_are_not_reused() {
         assert!(it.adopt(true).await);
         it.cluster.world().sleep(SEC * 60).await;
         assert!(last().await.0 > missing.0 + (1 << 32), "the ranges overlap");
+    });
+}
+
+#[test]
+fn no_mount_is_sent_to_the_hosts_of_the_backup() {
+    with_backup(|it| async move {
+        let left = &it.cluster.nodes()[0].1;
+        done(&it.cluster, &it.env, &format!("/dataPartition/decommission?id=1&addr={left}")).await;
+        it.cluster.world().sleep(SEC * 200).await;
+        assert!(!it.cluster.fleet().held(left).contains_key(&1));
+        it.restore().await;
+        let hosts_shown = async || {
+            let view = done(&it.cluster, &it.env, "/client/partitions?name=vol1").await;
+            let mut all = view["DataPartitions"].as_array().unwrap().iter();
+            all.find(|dp| dp["PartitionID"] == 1).map(|dp| dp["Hosts"].to_string())
+        };
+        assert!(hosts_shown().await.is_none_or(|it| !it.contains(left)), "a former host is shown");
+        assert!(it.adopt(false).await);
+        it.cluster.world().sleep(SEC * 15).await;
+        assert!(hosts_shown().await.is_some_and(|it| !it.contains(left)));
+    });
+}
+
+#[test]
+fn newer_snapshots_survive_a_restore_and_masters_without_the_key() {
+    with_backup(|it| async move {
+        let (fleet, world) = (it.cluster.fleet(), it.cluster.world());
+        it.cluster.kill_master(0, Crash::Power);
+        [100, 200].into_iter().for_each(|version| fleet.add_version("vol1", version));
+        it.cluster.configure(&json!({"enableSnapshot": false}));
+        it.restore().await;
+        assert!(it.adopt(false).await);
+        world.sleep(SEC * 60).await;
+        assert_eq!(fleet.breaches(), []);
+        let list = done(&it.cluster, &it.env, "/multiVer/getAll?name=vol1").await;
+        assert_eq!([1, 2].map(|n| list["VerList"][n]["Ver"].as_u64()), [Some(100), Some(200)]);
+        it.kill(&LATER_META);
+        it.cluster.start_all();
+        world.sleep(SEC * 10).await;
+        assert_eq!(fleet.breaches(), []);
     });
 }

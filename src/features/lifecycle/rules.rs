@@ -9,6 +9,7 @@ pub mod configuration;
 use crate::go::{self, Time};
 use crate::limits;
 use crate::model::{LcConfiguration, LcResult, LcRule, LcTask, VersionList, VersionStatus};
+use crate::mutants::mutant;
 use crate::state::State;
 use crate::wire::report::{
     LcNodeHeartbeatResponse, LcNodeRuleTaskResponse, SnapshotVerDelTaskResponse,
@@ -188,16 +189,21 @@ fn wanted(state: &State, scope: Scope<'_>) -> Vec<LcTask> {
 
 /// A lifecycle node panics when the meta nodes say that the volume is forbidden.
 fn may_be_scanned(state: &State, volume: &str) -> bool {
-    state.volume_by_name(volume).is_some_and(|it| !it.is_deleted() && !it.forbidden)
+    state.volume_by_name(volume).is_some_and(|it| {
+        !it.is_deleted() && (!it.forbidden || mutant!("a forbidden volume is scanned"))
+    })
 }
 
 /// A waiting scan by its rule as that is now. `None`: it is no longer wanted.
 pub fn current(state: &State, task: &LcTask) -> Option<LcTask> {
+    if mutant!("a waiting scan keeps its rule") {
+        return Some(task.clone());
+    }
     wanted(state, Scope::Volume(&task.vol_name)).into_iter().find(|it| it.id == task.id)
 }
 
 fn is_scanned(rule: &&LcRule) -> bool {
-    rule.status == LcRule::ENABLED && rule.expiration.is_none()
+    rule.status == LcRule::ENABLED && (rule.expiration.is_none() || mutant!("files expire"))
 }
 
 fn task(configuration: &LcConfiguration, rule: &LcRule) -> LcTask {

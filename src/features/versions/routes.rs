@@ -4,6 +4,7 @@ use crate::api::handlers::volume::named;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
+use crate::features::versions::restored::current_list;
 use crate::features::versions::rules::version_info;
 use crate::features::versions::run;
 use crate::go::number::{parse_bool, parse_uint};
@@ -105,7 +106,7 @@ pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
     let (name, wanted) = (p.name()?, p.legal_u64("verSeq")?);
     let volume = named(&ctx, name)?;
     hot(&volume, code::VERSION_OP_ERROR)?;
-    let list = run::list_of(&ctx.master, volume.id);
+    let list = current_list(&ctx.master, volume.id).await?;
     match list.versions.iter().find(|v| v.ver == wanted) {
         Some(version) => Ok(Reply::ok(&version_info(version))),
         None => Err(ApiError::new(code::VERSION_OP_ERROR, format!("ver [{wanted}] not found"))
@@ -118,13 +119,7 @@ pub async fn get_all(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let volume = named(&ctx, p.name()?)?;
     // A meta node deletes every version that the list lacks, and nothing after an error.
-    let state = ctx.master.state();
-    if state.restored.is_some() && (ctx.master.config.enable_snapshot || state.has_snapshots()) {
-        let why = "the masters were restored, and may lack newer versions of this volume";
-        return Err(ApiError::new(code::VERSION_OP_ERROR, why)
-            .more("finish the restore first: cfs-master ctl adopt"));
-    }
-    let list = run::list_of(&ctx.master, volume.id);
+    let list = current_list(&ctx.master, volume.id).await?;
     let s = &list.strategy;
     Ok(Reply::ok(&ListView {
         versions: list.versions.iter().map(version_info).collect(),
@@ -145,7 +140,7 @@ pub async fn of_volume(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let volume = named(&ctx, p.name()?)?;
     hot(&volume, code::VOL_NOT_EXISTS)?;
-    let list = run::list_of(&ctx.master, volume.id);
+    let list = current_list(&ctx.master, volume.id).await?;
     let ver_seq = list.ver_seq;
     // `enabled` says whether a version was ever created, not whether the strategy is on.
     Ok(Reply::ok(&VolumeVerInfo {

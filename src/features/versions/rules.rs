@@ -130,6 +130,25 @@ pub fn deleting(list: &VersionList, ver: u64, wall_secs: i64) -> VersionList {
     VersionList { versions: list.versions.iter().map(going).collect(), ..list.clone() }
 }
 
+/// An outdated list with the versions that the meta nodes have: none if they know of no snapshot.
+pub fn updated(mut list: VersionList, found: &BTreeSet<u64>) -> VersionList {
+    list.may_be_outdated = false;
+    let Some(&newest) = found.last().filter(|it| **it >= list.ver_seq) else { return list };
+    // One that is being deleted stays until a lifecycle node has removed its files.
+    let stays = |it: &&VolumeVersion| found.contains(&it.ver) || it.status != VersionStatus::NORMAL;
+    let newer = found.iter().filter(|ver| **ver > list.ver_seq).map(|ver| VolumeVersion {
+        ver: *ver,
+        status: VersionStatus::NORMAL,
+        ..VolumeVersion::default()
+    });
+    list.versions = list.versions.iter().filter(stays).cloned().chain(newer).collect();
+    list.ver_seq = newest;
+    // The strategy may have been told to keep more.
+    let snapshots = i64::try_from(found.len() - 1).unwrap_or(i64::MAX);
+    list.strategy.keep_ver_cnt = list.strategy.keep_ver_cnt.max(snapshots);
+    list
+}
+
 /// The version that the strategy of a volume asks for now, if it does.
 ///
 /// # Errors

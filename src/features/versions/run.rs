@@ -1,5 +1,6 @@
 //! Snapshot versions of volumes: created and deleted with every node that serves the volume.
 
+use crate::features::versions::restored::current_list;
 use crate::features::versions::rules::{
     Standing, deleting, deletion_due, may_delete, nodes, version_due, version_info,
 };
@@ -35,7 +36,7 @@ impl Drop for Working<'_> {
     }
 }
 
-fn failed(text: impl Into<std::borrow::Cow<'static, str>>) -> ApiError {
+pub(super) fn failed(text: impl Into<std::borrow::Cow<'static, str>>) -> ApiError {
     ApiError::new(code::VERSION_OP_ERROR, text)
 }
 
@@ -78,7 +79,7 @@ pub async fn delete(
     force: bool,
 ) -> Result<(), ApiError> {
     let _working = work_on(master, volume)?;
-    let list = list_of(master, volume);
+    let list = current_list(master, volume).await?;
     may_delete(&list, ver).map_err(failed)?;
     ask_nodes(master, volume, Phase { op: version_op::DELETE, ver, list: &list, force }).await?;
     let wall = master.env.wall().secs();
@@ -210,6 +211,9 @@ pub(crate) async fn follow_strategies(master: &Master, term: Term) {
             return;
         }
         let Some(volume) = master.state().volumes.get(&id).cloned() else { continue };
+        if list_of(master, id).strategy.enable && current_list(master, id).await.is_err() {
+            continue;
+        }
         match version_due(&volume, &list_of(master, id), master.env.wall().0) {
             Ok(None) => {}
             Ok(Some(ver)) => match create(master, id, ver).await {

@@ -78,13 +78,19 @@ pub fn text(name: &str, addr: &str) -> String {
 
 /// A future that works for a caller.
 pub struct WorkFor<F> {
-    caller: Arc<Caller>,
+    caller: Option<Arc<Caller>>,
     work: F,
 }
 
 /// Notes that `work` is done for this caller.
 pub fn work_for<F: Future + Unpin>(caller: Arc<Caller>, work: F) -> WorkFor<F> {
-    WorkFor { caller, work }
+    WorkFor { caller: Some(caller), work }
+}
+
+/// Notes that `work` is the masters' own, although a request has led to it: a finding that they record is no
+/// change by the caller, and does not end a dry run.
+pub(crate) fn own_work<F: Future>(work: F) -> WorkFor<Pin<Box<F>>> {
+    WorkFor { caller: None, work: Box::pin(work) }
 }
 
 /// Puts the last caller back, even when the work panics.
@@ -100,7 +106,7 @@ impl<F: Future + Unpin> Future for WorkFor<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
-        let _before = Before(CALLER.replace(Some(self.caller.clone())));
+        let _before = Before(CALLER.replace(self.caller.clone()));
         Pin::new(&mut self.work).poll(cx)
     }
 }
@@ -120,6 +126,7 @@ mod tests {
         assert_eq!(caller_text(), "");
         let asked = work_for(caller("token anna"), Box::pin(async { caller_text() }));
         assert_eq!(asked.await, "token anna from 10.0.0.1");
+        assert_eq!(work_for(caller("token anna"), own_work(async { caller_text() })).await, "");
         work_for(caller(""), ready(())).await;
         assert_eq!(caller_text(), "");
     }

@@ -50,7 +50,7 @@ pub(super) async fn create(master: &Master, new: &NewVolume) -> Result<(), ApiEr
             volume.quota_of_class.push(ClassQuota::of(class));
         }
         txn.put(volume);
-        txn.put(VersionList::new(id));
+        txn.put(VersionList { may_be_outdated: true, ..VersionList::new(id) });
         users::add_own_volume(txn, &new.owner, &new.name, &keys)
     });
     made.await

@@ -7,6 +7,7 @@ use crate::master::cleanup::still_leads;
 use crate::master::heartbeat::{may_have_set_aside, send_heartbeat_now};
 use crate::model::record::Extension;
 use crate::model::{Key, PartitionKind, Scrub};
+use crate::mutants::mutant;
 use crate::plan::backups::{Backups, Undoable, are_all_held};
 use crate::plan::corrupt::Corrupt;
 use crate::plan::overdue::Overdue;
@@ -90,7 +91,8 @@ async fn delete_released(master: &Master, term: Term) -> Result<(), ApiError> {
         let mut there = reports.data_node(addr).into_iter().flat_map(|it| &it.backup_partitions);
         let known = Backups::of(&master.state()).0.remove(addr).unwrap_or_default();
         let is_needed = |id| known.iter().any(|it| it.partition == id && !it.is_released);
-        let is_misplaced = there.any(|it| it.disk == *disk && is_needed(it.partition_id));
+        let is_misplaced = there.any(|it| it.disk == *disk && is_needed(it.partition_id))
+            && !mutant!("backups stay under their path");
         if is_misplaced || may_have_set_aside(master, addr) {
             continue;
         }

@@ -46,7 +46,9 @@ pub fn record(txn: &mut Txn<'_>, correction: &Correction) -> Option<()> {
             txn.put(Survey { has_gaps: true, ..Survey::default() });
             // A meta node hides the replicas of unknown volumes, and gives one up for a new one with its id.
             for counter in [Counter::DataPartition, Counter::MetaPartition, Counter::Common] {
-                txn.raise(counter, limits::IDS_LEFT_OUT);
+                if !mutant!("emptied masters count from 1") {
+                    txn.raise(counter, limits::IDS_LEFT_OUT);
+                }
             }
         }
         Correction::DiskRecovered { addr, disk } => {

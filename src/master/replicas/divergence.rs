@@ -5,6 +5,7 @@
 
 use crate::ids::{PartitionId, Term};
 use crate::master::Master;
+use crate::master::caller::own_work;
 use crate::master::leaders::ask_to_lead;
 use crate::master::loading::load_meta_replica;
 use crate::model::{Divergence, MetaPartition, PartitionKey, PartitionKind};
@@ -155,7 +156,7 @@ pub(crate) async fn store(
         txn.put(next.clone());
         Ok(Arc::new(next))
     });
-    stored.await
+    own_work(stored).await
 }
 
 fn differs(mp: &MetaPartition, which: &str) -> ApiError {
@@ -190,8 +191,8 @@ pub(crate) async fn check_heir(
     match receiving {
         _ if mp.is_disputed() => Err(disputed(&mp)),
         _ if mp.deviates(addr) => Err(differs(&mp, &format!("{addr} is wrong"))),
-        Some(host) => Err(receives_snapshot(&host)),
-        None => Ok(()),
+        Some(host) if !mutant!("a transfer interrupts a snapshot") => Err(receives_snapshot(&host)),
+        _ => Ok(()),
     }
 }
 

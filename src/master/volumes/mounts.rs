@@ -7,6 +7,7 @@
 use crate::env::Mono;
 use crate::ids::VolumeId;
 use crate::master::Master;
+use crate::master::caller::own_work;
 use crate::model::Volume;
 use crate::mutants::mutant;
 use std::collections::BTreeMap;
@@ -30,7 +31,7 @@ pub(crate) async fn note(master: &Master, volume: &Volume) {
     let stored = master.commit_record("volume mounted", |txn| {
         Some(Volume { was_mounted: true, ..Volume::clone(&*txn.volume(volume.id)?) })
     });
-    if let Err(why) = stored.await {
+    if let Err(why) = own_work(stored).await {
         tracing::info!(volume = volume.name, %why, "failed to record a mount: will retry");
     }
 }

@@ -32,9 +32,7 @@ pub async fn record_limits(master: &Master, id: VolumeId) -> Result<(), ApiError
         .commit("limits reached", |state, txn| {
             let Some(volume) = state.volumes.get(&id) else { return Ok(()) };
             for quota in quotas(state, &reports, id) {
-                if txn.read::<Quota>(&quota.key()).is_some_and(|old| old.limited != quota.limited)
-                    && !mutant!("the next leader forgets who is over his limit")
-                {
+                if txn.read::<Quota>(&quota.key()).is_some_and(|old| old.limited != quota.limited) {
                     txn.put(quota);
                 }
             }
@@ -42,7 +40,9 @@ pub async fn record_limits(master: &Master, id: VolumeId) -> Result<(), ApiError
             let mut limits = users(state, &reports, volume);
             limits.truncate(space.limits.len());
             let differs = |(old, new): (&UidLimit, &UidLimit)| old.limited != new.limited;
-            if space.limits.iter().zip(&limits).any(differs) {
+            if space.limits.iter().zip(&limits).any(differs)
+                && !mutant!("the next leader forgets who is over his limit")
+            {
                 txn.expect(&space.key());
                 txn.put(UidSpace { limits: limits.into(), ..(**space).clone() });
             }

@@ -232,15 +232,33 @@ impl Planner<'_> {
         self.best_place(duty, part, ranks, &replicas, |at| self.layout.nodes[at].is_unsteady)
     }
 
-    /// The emptiest node of the first rank that has room, and within a rank an avoided one last. `None`: all of
-    /// those are busy. `replicas` has the new replica for each one that may leave.
+    /// `None`: the best nodes are busy. `replicas` has the new replica for each one that may leave.
     pub(super) fn best_place<'c>(
+        &self,
+        duty: Duty,
+        part: &Part<'_>,
+        ranks: impl Iterator<Item = impl Iterator<Item = &'c Choice<'c>> + Clone> + Clone,
+        replicas: &[(Option<Replica>, NewReplica<'_>)],
+        is_avoided: impl Fn(usize) -> bool,
+    ) -> Result<Option<(Option<Replica>, Place)>, Obstacle> {
+        let apart = self.emptiest(duty, part, ranks.clone(), replicas, &is_avoided);
+        if apart.is_ok() || duty == Duty::Placement {
+            return apart;
+        }
+        let sharing =
+            replicas.iter().map(|(from, it)| Some((*from, it.sharing(&self.layout.cluster)?)));
+        let sharing: Vec<_> = sharing.collect::<Option<_>>().ok_or(Obstacle::NoTarget)?;
+        self.emptiest(duty, part, ranks, &sharing, &is_avoided)
+    }
+
+    /// The emptiest node of the first rank that has room, and within a rank an avoided one last.
+    fn emptiest<'c>(
         &self,
         duty: Duty,
         part: &Part<'_>,
         ranks: impl Iterator<Item = impl Iterator<Item = &'c Choice<'c>> + Clone>,
         replicas: &[(Option<Replica>, NewReplica<'_>)],
-        is_avoided: impl Fn(usize) -> bool,
+        is_avoided: &dyn Fn(usize) -> bool,
     ) -> Result<Option<(Option<Replica>, Place)>, Obstacle> {
         let fill = |node: usize| self.layout.nodes[node].load.fill();
         let replica = |from| replicas.iter().find(|it| it.0 == from).map(|it| &it.1);

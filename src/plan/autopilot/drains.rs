@@ -125,6 +125,7 @@ impl Planner<'_> {
             Ok(_) => Some(Err(Refusal::Busy)),
             Err(_) => {
                 let mut nodes = choices.iter().flat_map(|it| it.1.nodes);
+                let replica = &NewReplica { may_share_machine: true, ..replica.clone() };
                 let is_too_full = nodes.any(|at| self.lacks_only_room(part, replica, *at));
                 (is_too_full && !mutant!("a drain fills any node"))
                     .then(|| Err(Refusal::NoTarget(no_room(&layout.cluster, part.key.0))))

@@ -293,8 +293,8 @@ impl<'a> Layout<'a> {
             from: from.map(|it| self.nodes[it.node].site),
             staying: staying.map(|it| self.nodes[it.node].site).collect(),
             is_repair: duty == Duty::Heal,
-            room: None,
             zones: Some(&self.zones),
+            ..NewReplica::default()
         }
     }
 

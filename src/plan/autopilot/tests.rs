@@ -411,6 +411,24 @@ fn replicas_on_one_machine_are_separated_where_that_is_forbidden() {
 }
 
 #[test]
+fn a_missing_replica_shares_a_machine_only_if_no_other_has_room() {
+    let twin = node(1).replace("17310", "17311");
+    for (used, expected) in [(250, node(3)), (475, twin.clone())] {
+        let mut lab = Lab::new(3, Duty::Heal);
+        lab.world.put(DataNode::new(
+            NodeId(77),
+            twin.clone(),
+            "default",
+            NodeSetId(1),
+            MediaType::SSD,
+        ));
+        lab.place(7, &[1, 2].map(node));
+        lab.fill(&[[0, 0], [0, 0], [used, used]]);
+        assert_eq!(lab.run(2).remove(0).to, expected);
+    }
+}
+
+#[test]
 fn half_of_a_growing_volume_keeps_taking_appends() {
     let mut lab = Lab::new(3, Duty::Heal);
     lab.volume.dp_replica_num = 2;

@@ -12,7 +12,7 @@ use crate::model::{
 use crate::moves::meta::size::MetaSizes;
 use crate::moves::room::{Incoming, size_of};
 use crate::partition::{Partition, is_lost, leader, life};
-use crate::placement::ZoneMap;
+use crate::placement::{ZoneMap, machine};
 use crate::racks::{Rack, RackLevel, name_or_default};
 use crate::reports::{DataNodeReport, MetaNodeReport};
 
@@ -144,6 +144,8 @@ pub struct NewReplica<'a> {
     pub staying: Vec<Site<'a>>,
     /// It replaces no working replica, so any node is better than none.
     pub is_repair: bool,
+    /// No choice of hosts on different machines has been found.
+    pub may_share_machine: bool,
     /// `None`: it is empty, or the chooser projects the use of nodes itself.
     pub room: Option<Room<'a>>,
     /// Saves collecting the zones for each node that is judged.
@@ -195,6 +197,18 @@ impl<'a> NewReplica<'a> {
                 || is_condemned(cluster.state, (P::KIND, partition.id()), from),
             ..Self::default()
         }
+    }
+
+    /// The same, for a search that has found no other machine. `None`: that search would fail too.
+    pub fn sharing(&self, cluster: &Cluster<'_>) -> Option<Self> {
+        let may_help =
+            cluster.rules.several_replicas_per_machine && cluster.state.has_shared_machine();
+        may_help.then(|| Self { may_share_machine: true, ..self.clone() })
+    }
+
+    /// Another replica is on the machine of this node.
+    pub(super) fn is_beside(&self, node: &Site<'_>) -> bool {
+        self.staying.iter().any(|it| machine(it.addr) == machine(node.addr))
     }
 
     /// A data replica that needs room for its partition's bytes.

@@ -51,21 +51,43 @@ fn a_request_may_name_a_read_only_node_but_none_with_a_leftover() {
     assert!(check(&world, Chooser::Request).unwrap_err().contains("still being deleted"));
 }
 
-#[test]
-fn a_new_partition_finds_hosts_on_different_machines() {
-    let mut world = World::one_zone(4);
-    world.rules.several_replicas_per_machine = false;
-    let second = DataNode::clone(world.state.data_node_by_addr(&data_addr(1, 2)).unwrap());
-    world.delete(&second);
-    world.put(DataNode { addr: data_addr(1, 1).replace(":17310", ":17311"), ..second });
+/// Data nodes on the machines with these numbers.
+fn on_machines(machines: &[u64]) -> World {
+    let mut world = World::one_zone(machines.len() as _);
+    for (n, machine) in (1..).zip(machines) {
+        let node = DataNode::clone(world.state.data_node_by_addr(&data_addr(1, n)).unwrap());
+        world.delete(&node);
+        world.put(DataNode { addr: format!("10.9.9.{machine}:{}", 17_310 + n), ..node });
+    }
     world.hear_all();
-    let volume = world.volume(1);
-    let (demand, mut selectors) =
-        (Demand::data(&world.view(), &volume, MediaType::SSD), Selectors::default());
-    for seed in 0..8 {
-        let hosts =
-            choose(&world.view(), &mut selectors, &demand, &mut random(seed)).unwrap().hosts;
-        assert_eq!(crate::placement::refuse_same_machine(&hosts), Ok(()));
+    world
+}
+
+#[test]
+fn a_new_data_partition_shares_machines_only_if_it_must_and_may() {
+    for (machines, is_apart) in [
+        (&[1, 1, 2, 3][..], true),
+        (&[1, 1, 1, 2, 2, 2, 3, 3, 3], true),
+        (&[1, 1, 1, 2], false),
+        (&[1, 1, 1], false),
+    ] {
+        for is_allowed in [true, false] {
+            let mut world = on_machines(machines);
+            world.rules.several_replicas_per_machine = is_allowed;
+            let volume = world.volume(1);
+            let (demand, mut selectors) =
+                (Demand::data(&world.view(), &volume, MediaType::SSD), Selectors::default());
+            for seed in 0..8 {
+                let chosen = choose(&world.view(), &mut selectors, &demand, &mut random(seed));
+                let found =
+                    chosen.map(|it| crate::placement::refuse_same_machine(&it.hosts).is_ok());
+                assert_eq!(
+                    found.ok(),
+                    (is_apart || is_allowed).then_some(is_apart),
+                    "{machines:?}"
+                );
+            }
+        }
     }
 }
 

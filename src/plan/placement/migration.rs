@@ -77,7 +77,10 @@ pub(crate) fn data_target_for(
         step,
         barred: Vec::new(),
     };
-    search.run(selectors, random)
+    search.clone().run(selectors, random).or_else(|why| match &replica.sharing(cluster) {
+        Some(replica) => Search { replica, ..search }.run(selectors, random),
+        None => Err(why),
+    })
 }
 
 /// The node beside which a further replica belongs: the first host, unless the partition lacks a zone.
@@ -144,6 +147,7 @@ pub(crate) fn meta_target_for(
     .run(selectors, random)
 }
 
+#[derive(Clone)]
 struct Search<'a> {
     cluster: &'a Cluster<'a>,
     replica: &'a NewReplica<'a>,

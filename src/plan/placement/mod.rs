@@ -123,9 +123,20 @@ pub fn choose_for(
     random: &mut Random<'_>,
 ) -> Result<Chosen, ApiError> {
     let replica = NewReplica { volume, media: demand.media, ..NewReplica::default() };
+    let mut choose = |replica| choose_hosts(cluster, selectors, (demand, &replica), random);
+    let sharing = replica.sharing(cluster);
+    choose(replica).or_else(|why| sharing.map_or(Err(why), choose))
+}
+
+fn choose_hosts(
+    cluster: &Cluster<'_>,
+    selectors: &mut Selectors,
+    (demand, replica): (&Demand, &NewReplica<'_>),
+    random: &mut Random<'_>,
+) -> Result<Chosen, ApiError> {
     let all = Census {
         racks: RackLevel::of(cluster.state),
-        replica: Some(&replica),
+        replica: Some(replica),
         ..Census::new(cluster, demand.kind)
     };
     // Selectors pick several hosts at once. One that may not stand beside the others is ruled out, and they pick again.

@@ -36,8 +36,8 @@ impl Arrivals {
         self.nodes.insert(addr.to_owned(), Return { at, is_loading });
     }
 
-    pub(super) fn is_new(&self, id: PartitionId) -> bool {
-        self.partitions.contains_key(&id)
+    pub(super) fn is_new(&self, id: PartitionId, now: Duration) -> bool {
+        self.partitions.get(&id).is_some_and(|at| now < *at + CLIENTS_KNOW_AFTER)
     }
 
     pub(super) fn is_loading(&self, addr: &str) -> bool {

@@ -116,7 +116,7 @@ pub fn apply_data_heartbeat(
         reports.arrivals.returned(addr, moment.now, is_loading);
     }
     reports.data_node_mut(addr).partitions = known;
-    changes.extend(super::disks::review(state, reports, node, turn).map(Change::Record));
+    changes.extend(super::disks::review(moment, reports, node, turn).map(Change::Record));
     link.set(moment.now);
     changes
 }

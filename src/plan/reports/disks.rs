@@ -5,9 +5,10 @@
 
 use super::Reports;
 use super::change::Correction;
+use crate::cluster::Moment;
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DataPartition, PartitionKind};
-use crate::state::State;
+use crate::mutants::mutant;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Which report of a node this is.
@@ -26,12 +27,12 @@ struct Paths<'a> {
 }
 
 impl<'a> Paths<'a> {
-    fn of(state: &'a State, reports: &Reports, addr: &str, reported: &[PartitionId]) -> Self {
-        let mut paths = Self::default();
+    fn of(moment: &'a Moment, reports: &Reports, addr: &str, reported: &[PartitionId]) -> Self {
+        let (state, mut paths) = (&moment.state, Self::default());
         // A report can be older than a new replica, and a restored record older than a move.
         let is_settled = |dp: &DataPartition| {
             !state.moves.contains_key(&(PartitionKind::Data, dp.partition_id))
-                && !reports.arrivals.is_new(dp.partition_id)
+                && !reports.arrivals.is_new(dp.partition_id, moment.now)
                 && !dp.is_discard
                 && state.restored.is_none()
         };
@@ -50,21 +51,21 @@ impl<'a> Paths<'a> {
 /// Adds the disks that have come up without any of their replicas to the lost ones of the node's report.
 /// Returns the change of the node's failed disks, if any.
 pub(super) fn review(
-    state: &State,
+    moment: &Moment,
     reports: &mut Reports,
     node: &DataNode,
     turn: Turn,
 ) -> Option<Correction> {
     let report = reports.data_node(&node.addr)?;
-    let lacks_some = report.partitions.len() < state.data_partition_count_on(&node.addr);
+    let lacks_some = report.partitions.len() < moment.state.data_partition_count_on(&node.addr);
     let has_faults = !(report.lost_disks.is_empty() && node.bad_disks.is_empty());
     let has_past = !(report.unmounted_disks.is_empty() && node.failed_disks.is_empty());
     if !(has_past || (lacks_some && (turn != Turn::Later || has_faults))) {
         return None;
     }
-    let paths = Paths::of(state, reports, &node.addr, &report.partitions);
+    let paths = Paths::of(moment, reports, &node.addr, &report.partitions);
     let report = reports.data_node_mut(&node.addr);
-    if turn != Turn::Later {
+    if turn != Turn::Later && !mutant!("an empty mount point is a disk") {
         // A running node that lacks a replica has lost just that.
         let may_be =
             |disk: &&String| turn == Turn::FirstOfProcess || node.failed_disks.contains_key(*disk);
@@ -93,7 +94,8 @@ pub(super) fn review(
             disks.entry(disk.clone()).or_default().extend(ids);
         }
     }
-    (disks != node.failed_disks).then(|| Correction::FailedDisks { addr: node.addr.clone(), disks })
+    let has_changed = disks != node.failed_disks && !mutant!("a failed disk is forgotten");
+    has_changed.then(|| Correction::FailedDisks { addr: node.addr.clone(), disks })
 }
 
 #[cfg(test)]

@@ -22,8 +22,10 @@ pub const MAGIC: u8 = 0xFF;
 /// What a writer stores with flag 0x10: v3.5.0 and later.
 pub const PROTO_VERSION: u32 = 1;
 
-const FLAG_MULTI_VERSION: u8 = 0x80;
-const FLAG_VERSION_LIST: u8 = 0x40;
+/// The extra header carries a snapshot version.
+pub const FLAG_MULTI_VERSION: u8 = 0x80;
+/// A list of snapshot versions follows the header.
+pub const FLAG_VERSION_LIST: u8 = 0x40;
 /// The extra header carries [`PROTO_VERSION`].
 pub const FLAG_PROTO_VERSION: u8 = 0x10;
 

@@ -17,8 +17,8 @@ use crate::result_code::ResultCode;
 use bytes::Bytes;
 
 pub use header::{
-    EXTRA_LEN_MAX, EncodedHeader, FLAG_PROTO_VERSION, HEADER_LEN, Header, MAGIC,
-    PACKET_ARG_BYTES_MAX, PACKET_BODY_BYTES_MAX, PROTO_VERSION,
+    EXTRA_LEN_MAX, EncodedHeader, FLAG_MULTI_VERSION, FLAG_PROTO_VERSION, FLAG_VERSION_LIST,
+    HEADER_LEN, Header, MAGIC, PACKET_ARG_BYTES_MAX, PACKET_BODY_BYTES_MAX, PROTO_VERSION,
 };
 pub use versions::{VERSIONS_MAX, Version, decode_versions, versions_len};
 

@@ -91,3 +91,12 @@ pub struct ListMultipartsRequest {
     /// The most uploads to list.
     pub max: u64,
 }
+
+/// 0x93, without a task around it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct EvictInodesRequest {
+    pub vol: String,
+    pub pid: PartitionId,
+    pub inos: Vec<u64>,
+}

@@ -19,6 +19,8 @@ pub(super) mod modeller;
 pub mod mount;
 pub mod moving;
 #[cfg(madsim)]
+pub mod names;
+#[cfg(madsim)]
 mod open_file;
 #[cfg(madsim)]
 pub(super) mod operator;

@@ -4,12 +4,14 @@
 use crate::checks::Violation;
 use crate::checks::usage::Stopped;
 use crate::http;
-use crate::nodes::{Fleet, LIMITED_VOLUME, UID};
+use crate::nodes::{Fleet, LIMITED_VOLUME, Order, UID};
 use crate::run::cluster::{Cluster, master_addr};
 use crate::run::history::Op;
 use crate::run::owner::DIRECTORY;
 use crate::run::request;
 use ::http::Method;
+use cfs_master::ids::Term;
+use cfs_master::plan::usage_limits::users;
 use cfs_master::state::State;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -24,7 +26,11 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub struct Tenant {
     is_over: bool,
+    /// That of the last leader.
+    term: Term,
     pub stopped: Stopped,
+    /// The same for the volume's view, by which mounts enforce the limit of a user.
+    pub in_view: Stopped,
 }
 
 impl Tenant {
@@ -48,18 +54,37 @@ impl Tenant {
         });
     }
 
-    /// Judges the heartbeats since the last look.
-    pub fn look(&mut self, fleet: &Fleet, now: Duration) -> Result<(), Violation> {
-        fleet
-            .take_orders()
-            .into_iter()
-            .try_for_each(|order| self.stopped.observe(order, self.is_over, now))
+    /// Judges the heartbeats since the last look. Each shows a working leader, whose view is judged too.
+    pub fn look(&mut self, cluster: &Cluster) -> Result<(), Violation> {
+        let now = cluster.world().now();
+        let leader = cluster.leader().and_then(|n| cluster.master(n));
+        if let Some(term) = leader.map(|it| it.raft().role().term).filter(|it| *it != self.term) {
+            self.term = term;
+            self.stopped.begin_term();
+            self.in_view.begin_term();
+        }
+        for order in cluster.fleet().take_orders() {
+            if let Some(stops) = is_limited_in_view(cluster) {
+                let node = format!("the view beside {}", order.node);
+                self.in_view.observe(Order { node, stops }, self.is_over, now)?;
+            }
+            self.stopped.observe(order, self.is_over, now)?;
+        }
+        Ok(())
     }
 
     pub fn delete_files(&mut self, fleet: &Fleet) {
         self.is_over = false;
         fleet.fill(0);
     }
+}
+
+fn is_limited_in_view(cluster: &Cluster) -> Option<bool> {
+    let (leader, state) = cluster.ready_leader()?;
+    let volume = state.volume_by_name(LIMITED_VOLUME)?;
+    let master = cluster.master(leader)?;
+    let all = users(&state, &master.live().reports, volume);
+    all.iter().find(|it| it.uid == UID).map(|it| it.limited)
 }
 
 fn next_request(state: &State, zones: usize) -> Option<String> {

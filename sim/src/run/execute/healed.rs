@@ -167,7 +167,8 @@ impl Run {
         } else {
             "holds nothing and may not write"
         };
-        let is_told = self.tenant.stopped.nodes_told(stops) == self.options.meta_nodes;
+        let told = [&self.tenant.stopped, &self.tenant.in_view].map(|it| it.nodes_told(stops));
+        let is_told = told == [self.options.meta_nodes; 2];
         is_told
             .then_some(())
             .ok_or(Violation::late("T5", format!("the tenant of {LIMITED_VOLUME} {what}")))

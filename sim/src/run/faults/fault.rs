@@ -392,6 +392,15 @@ pub enum Fault {
     Rot {
         node: u64,
     },
+    /// A data node stops, and starts with its disks at one of the [`MOUNTS`](crate::nodes::MOUNTS).
+    Remount {
+        node: u64,
+        mounts: usize,
+    },
+    /// The replicas of a meta node lose their contents. That is undone when all faults heal.
+    WipeNames {
+        node: u64,
+    },
     Hostile {
         master: usize,
         what: Hostile,
@@ -498,6 +507,8 @@ impl Fault {
             Fault::Mishap { .. } => ("FS1", "mishap"),
             Fault::WrongReport { .. } => ("FS2", "wrong report"),
             Fault::Rot { .. } => ("FS2", "rot"),
+            Fault::WipeNames { .. } => ("FS2", "wipe meta replicas"),
+            Fault::Remount { .. } => ("FS3", "remount"),
             Fault::Hostile { .. } => ("FA1", "hostile"),
         }
     }
@@ -599,6 +610,8 @@ impl Fault {
                 | Fault::WrongReport { .. }
                 | Fault::Hostile { .. }
                 | Fault::Rot { .. }
+                | Fault::Remount { .. }
+                | Fault::WipeNames { .. }
                 | Fault::ReplayReports { .. }
                 | Fault::DelayReports { .. }
                 | Fault::Starve { .. }

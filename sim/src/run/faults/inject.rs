@@ -1,7 +1,7 @@
 //! Begins and ends each fault of the schedule at its time.
 
 use crate::checks::Violation;
-use crate::nodes::Harm;
+use crate::nodes::MOUNTS;
 use crate::run::calm::Calm;
 use crate::run::cluster::{Cluster, master_ip};
 use crate::run::crash_point::{CrashPoint, HTTP_PORT, RAFT_PORT, Step};
@@ -17,13 +17,11 @@ use crate::run::timeline::{self, Due, Timeline};
 use crate::run::together::{Pair, Together};
 use crate::run::watch::Watch;
 use crate::world::entropy::Stream;
-use crate::world::entropy::mix;
 use crate::world::network::link::{Latency, Link};
 use crate::world::probe::Verdict;
 use crate::world::trace::What;
 use crate::world::{Crash, HostId};
 use cfs_master::marks::Branch;
-use cfs_master::model::PartitionKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -317,6 +315,10 @@ impl Injector {
         number as usize % self.cluster.nodes().len()
     }
 
+    fn addr(&self, number: u64) -> &str {
+        &self.cluster.nodes()[self.node(number)].1
+    }
+
     fn set_cuts(&self, links: &[(HostId, HostId)], cut: bool) {
         for link in links {
             let held = {
@@ -332,8 +334,7 @@ impl Injector {
     /// Tells the other nodes whether they can hear the node of this fault.
     fn set_cut_off(&self, fault: Fault, is_cut_off: bool) {
         if let Fault::PauseNode { node } | Fault::IsolateNode { node } = fault {
-            let addr = &self.cluster.nodes()[self.node(node)].1;
-            self.cluster.fleet().cut_off(addr, is_cut_off);
+            self.cluster.fleet().cut_off(self.addr(node), is_cut_off);
         }
     }
 
@@ -493,13 +494,18 @@ impl Injector {
                 cluster.fleet().mishap_of_moves(opcode, mishap, times)
             }
             Fault::Mishap { node, opcode, mishap, times, .. } => {
-                let addr = node.map(|node| cluster.nodes()[self.node(node)].1.as_str());
+                let addr = node.map(|node| self.addr(node));
                 cluster.fleet().mishap(addr, opcode, mishap, times);
             }
             Fault::WrongReport { node, what } => {
-                misconduct::report(cluster.fleet(), &cluster.nodes()[self.node(node)].1, what)
+                misconduct::report(cluster.fleet(), self.addr(node), what)
             }
-            Fault::Rot { node } => self.rot(node),
+            Fault::Rot { node } => misconduct::rot(cluster, self.addr(node), node),
+            Fault::Remount { node, mounts } => {
+                cluster.kill_node(self.node(node), Crash::Process);
+                cluster.fleet().remount(self.addr(node), MOUNTS[mounts % MOUNTS.len()]);
+            }
+            Fault::WipeNames { node } => misconduct::wipe(cluster.fleet(), self.addr(node)),
             Fault::Handover { held, outgoing, commits, returns, .. } => {
                 let heir = (victim + 1) % cluster.masters().len();
                 let mut hosts = self.hosts_in(held);
@@ -597,19 +603,20 @@ impl Injector {
             Fault::Pause { .. } | Fault::AsleepAndCut { .. } => world.resume(host),
             Fault::Drift { .. } => world.clock(host).set_drift(0),
             Fault::Jump { seconds, .. } => world.clock(host).jump(-seconds * 1_000_000_000),
-            Fault::KillNode { node, .. } => cluster.start_node(self.node(node)),
+            Fault::KillNode { node, .. } | Fault::Remount { node, .. } => {
+                cluster.start_node(self.node(node))
+            }
             Fault::KillZone { zone, .. } => self
                 .cluster
                 .nodes_of_zone(zone)
                 .into_iter()
                 .for_each(|node| cluster.start_node(node)),
             Fault::PauseNode { node } => world.resume(cluster.nodes()[self.node(node)].0),
-            Fault::WrongReport { node, .. } => {
-                cluster.fleet().truth(&cluster.nodes()[self.node(node)].1)
-            }
+            Fault::WrongReport { node, .. } => cluster.fleet().truth(self.addr(node)),
             Fault::Clog { .. }
             | Fault::LostRecord { .. }
             | Fault::Rot { .. }
+            | Fault::WipeNames { .. }
             | Fault::Handover { .. }
             | Fault::Replace { .. }
             | Fault::Hostile { .. }
@@ -630,17 +637,6 @@ impl Injector {
                 self.cluster.fleet().delay_posts(addr, Duration::from_millis(millis));
             }
         }
-    }
-
-    /// Prefers a partition that moves.
-    fn rot(&self, node: u64) {
-        let (addr, fleet) = (&self.cluster.nodes()[self.node(node)].1, self.cluster.fleet());
-        let Some((_, state)) = self.cluster.ready_leader() else { return };
-        let held =
-            state.data_partitions_on(addr).filter(|it| !it.is_discard).map(|it| it.partition_id);
-        let chosen = held.min_by_key(|id| !state.moves.contains_key(&(PartitionKind::Data, *id)));
-        let harm = Harm::OF_REPLICAS[node as usize % Harm::OF_REPLICAS.len()];
-        chosen.into_iter().for_each(|id| fleet.harm(addr, id.0, harm, mix(node)));
     }
 
     fn arm(&self, host: HostId, point: CrashPoint, after: u32, times: u32, verdict: Verdict) {
@@ -761,6 +757,7 @@ impl Injector {
         world.heal();
         self.hook();
         self.cluster.fleet().heal();
+        self.cluster.fleet().restore_names();
         for n in 0..self.cluster.masters().len() {
             if self.cluster.upgrade(n) {
                 self.let_lead_another();

@@ -1,8 +1,10 @@
-//! What storage nodes do wrong: false reports, and mishaps with the requests of moves.
+//! What storage nodes do wrong: false reports, damage, and mishaps with the requests of moves.
 
-use crate::nodes::{Fleet, Kind, Mishap};
+use crate::nodes::{Fleet, Harm, Kind, Mishap};
+use crate::run::cluster::Cluster;
 use crate::run::fault;
-use cfs_master::model::Phase;
+use crate::world::entropy::mix;
+use cfs_master::model::{PartitionKind, Phase};
 use cfs_master::wire::opcode::Opcode;
 use serde_json::{Map, Value, json};
 use std::time::Duration;
@@ -20,6 +22,20 @@ pub fn report(fleet: &Fleet, addr: &str, what: fault::WrongReport) {
     };
     let [of_node, of_replicas] = odd(kind, addr);
     fleet.report(addr, some(of_node, bits), some(of_replicas, bits >> 16), 0);
+}
+
+/// Damages a data replica of the node. Prefers a partition that moves.
+pub fn rot(cluster: &Cluster, addr: &str, draw: u64) {
+    let Some((_, state)) = cluster.ready_leader() else { return };
+    let held = state.data_partitions_on(addr).filter(|it| !it.is_discard).map(|it| it.partition_id);
+    let chosen = held.min_by_key(|id| !state.moves.contains_key(&(PartitionKind::Data, *id)));
+    let harm = Harm::OF_REPLICAS[draw as usize % Harm::OF_REPLICAS.len()];
+    chosen.into_iter().for_each(|id| cluster.fleet().harm(addr, id.0, harm, mix(draw)));
+}
+
+/// Empties the meta replicas of the node.
+pub fn wipe(fleet: &Fleet, addr: &str) {
+    fleet.held(addr).into_keys().for_each(|id| fleet.wipe_names(addr, id));
 }
 
 /// Members of a node's report, and of those of its replicas.

@@ -3,8 +3,8 @@
 use super::Judged;
 use crate::checks::Violation;
 use crate::checks::incidents::Past;
-use crate::checks::progress;
 use crate::checks::waits::Work;
+use crate::checks::{namespace, progress};
 use crate::http;
 use crate::nodes::{Fleet, Kind};
 use crate::run::ambush::Ambush;
@@ -143,23 +143,6 @@ impl Desk {
         self.observer.planning.waits.open.iter().any(|it| it.0 == *work)
     }
 
-    /// T15.
-    fn has_whole_namespace(&self) -> Judged {
-        if let Some(id) = self.fleet().lost_names() {
-            let text =
-                format!("no replica of meta partition {id} has all its dentries and uploads");
-            return Err(Violation::new("T15", text));
-        }
-        let mut all = self.state().meta_partitions.values();
-        match all.find(|it| self.fleet().last_inode(it.partition_id.0) > Some(it.end)) {
-            Some(it) => Err(Violation::new(
-                "T15",
-                format!("meta partition {} has given out inodes of the next one", it.partition_id),
-            )),
-            None => Ok(()),
-        }
-    }
-
     /// T4.
     pub fn agrees(&self) -> Judged {
         Agreement::of(self.state(), self.fleet(), &[], &self.observer.planning.waits).verdict()
@@ -177,7 +160,8 @@ impl Desk {
             if let Some(breach) = cluster.fleet().breaches().first() {
                 return Err(Violation::new("T3", format!("{}: {}", breach.node, breach.what)));
             }
-            self.has_whole_namespace()?;
+            namespace::check(&cluster.fleet().lost_names())?;
+            self.observer.look_at_inodes(cluster.fleet().last_inodes())?;
             for (host, addr) in cluster.nodes() {
                 let world = cluster.world();
                 self.past.note(addr, world.is_up(*host) && !world.is_paused(*host));

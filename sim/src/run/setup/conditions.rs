@@ -1,11 +1,13 @@
 //! Conditions of real clusters that some runs have, whatever their faults and operations.
 
 use super::options::{Disaster, Options, Profile, QUIET_START, WRITES_AT_WORST};
+use crate::nodes::MOUNTS;
 use crate::run::fault::{Fault, Planned};
 use crate::world::entropy::Stream;
 use cfs_master::limits::GROUP_VERSION;
 use cfs_master::model::GroupVersion;
 use serde::{Deserialize, Serialize};
+use std::ops::Range;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -30,10 +32,15 @@ pub enum Condition {
     GoLeader,
     /// Storage nodes have any release from v3.4.0 on.
     OldNodes,
+    /// Clients create files and begin uploads in all meta partitions.
+    Names,
 }
 
 /// Seeds whose last three digits are at least this have [`Condition::OldNodes`].
 const OLD_NODES_FROM: u64 = 880;
+
+/// Seeds that end in these digits have [`Condition::Names`], and the faults that are node hazards.
+const WITH_HAZARDS: Range<u64> = 60..80;
 
 /// Draws them.
 pub(super) fn add(mut options: Options) -> Options {
@@ -44,6 +51,9 @@ pub(super) fn add(mut options: Options) -> Options {
         (Profile::Survivable | Profile::Storm | Profile::Swarm, _) => {
             of_cluster(&mut options, stream);
             of_group(&mut options, stream);
+            if WITH_HAZARDS.contains(&(options.seed % 100)) {
+                add_hazards(&mut options, stream);
+            }
         }
         (Profile::Moves | Profile::Operations | Profile::Bytes, _) => {}
     }
@@ -120,6 +130,25 @@ fn kill_helpers(options: &mut Options, stream: &mut Stream) {
         let at = stream.millis(QUIET_START, options.length / 2);
         let lasts = stream.millis(options.length / 100, options.length / 3);
         let fault = Fault::KillHelper { helper, power: stream.chance(500) };
+        options.faults.push(Planned { at, lasts, fault, aim: None });
+    }
+    options.faults.sort_by_key(|it| it.at);
+}
+
+fn add_hazards(options: &mut Options, stream: &mut Stream) {
+    options.conditions.extend((options.large == 0).then_some(Condition::Names));
+    for _ in 0..stream.range(2, 6) {
+        let at = stream.millis(QUIET_START, options.length * 2 / 3);
+        let lasts = stream.millis(options.length / 100, options.length / 6);
+        let fault = match stream.chance(500) {
+            true => Fault::Remount {
+                node: stream.below(options.data_nodes as u64),
+                mounts: stream.below(MOUNTS.len() as u64) as usize,
+            },
+            false => Fault::WipeNames {
+                node: options.data_nodes as u64 + stream.below(options.meta_nodes as u64),
+            },
+        };
         options.faults.push(Planned { at, lasts, fault, aim: None });
     }
     options.faults.sort_by_key(|it| it.at);

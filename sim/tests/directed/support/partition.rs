@@ -31,7 +31,7 @@ pub fn on_partition<F: Future<Output = ()> + 'static>(
     id: u64,
     test: impl FnOnce(OnPartition) -> F + Send + 'static,
 ) {
-    run(Options { data_nodes: 5, meta_nodes: 3, ..Options::calm() }, id, test);
+    with_options(Options { data_nodes: 5, meta_nodes: 3, ..Options::calm() }, id, test);
 }
 
 /// A cheaper cluster, for tests with many cases. It has a spare meta node, and no snapshots, so CRCs must match.
@@ -40,10 +40,14 @@ pub fn on_single_master<F: Future<Output = ()> + 'static>(
     test: impl FnOnce(OnPartition) -> F + Send + 'static,
 ) {
     let config = Map::from_iter([("enableSnapshot".to_owned(), false.into())]);
-    run(Options { masters: 1, data_nodes: 4, meta_nodes: 4, config, ..Options::calm() }, id, test);
+    with_options(
+        Options { masters: 1, data_nodes: 4, meta_nodes: 4, config, ..Options::calm() },
+        id,
+        test,
+    );
 }
 
-fn run<F: Future<Output = ()> + 'static>(
+pub fn with_options<F: Future<Output = ()> + 'static>(
     options: Options,
     id: u64,
     test: impl FnOnce(OnPartition) -> F + Send + 'static,

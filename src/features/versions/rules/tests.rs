@@ -92,3 +92,20 @@ fn the_strategy_makes_a_version_each_period_and_deletes_the_oldest_above_its_num
     assert_eq!(deletion_due(&volume(), &list(&[0, 1, 2], 1)), Some(0));
     assert_eq!(deletion_due(&volume(), &deleting(&list(&[0, 1, 2], 1), 0, 1)), None);
 }
+
+#[test]
+fn a_restored_list_follows_the_nodes_and_has_no_surplus_then() {
+    let volume = Volume::new(VolumeId(1), "v", "o", 0, StorageClass::REPLICA_SSD);
+    for (found, expected) in [
+        (&[0, 2, 3][..], &[0, 2, 3][..]),
+        (&[0, 1, 2, 3, 4], &[0, 1, 2, 3, 4]),
+        (&[5, 6], &[5, 6]),
+        (&[0, 1], &[0, 1, 2]),
+        (&[], &[0, 1, 2]),
+    ] {
+        let restored = VersionList { ver_seq: 2, may_be_outdated: true, ..list(&[0, 1, 2], 2) };
+        let now = updated(restored, &found.iter().copied().collect());
+        assert_eq!(Vec::from_iter(now.versions.iter().map(|it| it.ver)), expected);
+        assert_eq!((deletion_due(&volume, &now), now.may_be_outdated), (None, false));
+    }
+}
