@@ -283,7 +283,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "an idle replica is primed on a small disk", caught_by: "O17" },
     Mutant { name: "a node compares its mount paths", caught_by: "T3" },
     Mutant { name: "a node is known by its address", caught_by: "T3" },
-    Mutant { name: "a copy numbers its extents anew", caught_by: "T3" },
+    Mutant { name: "a copy reuses extent numbers", caught_by: "T3" },
     Mutant { name: "any meta replica is right", caught_by: "O21 or T15" },
     Mutant { name: "a split is published before the nodes agree", caught_by: "G9" },
     Mutant { name: "uploads do not count", caught_by: "O13 or T15" },

@@ -81,7 +81,7 @@ impl Fleet {
         self.lock().files.cursors.clone()
     }
 
-    /// A meta replica of v3.6.0 has fallen behind, and receives a snapshot for good.
+    /// A meta replica of v3.6.0 has fallen behind, and never finishes receiving a snapshot.
     pub fn receive_snapshot(&self, addr: &str, pid: u64) {
         self.fail_to_store(addr, true);
         let mut state = self.lock();

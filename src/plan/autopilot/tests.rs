@@ -76,6 +76,11 @@ impl Lab {
         });
     }
 
+    fn add_node(&mut self, addr: &str) {
+        let (id, set) = (NodeId(77), NodeSetId(1));
+        self.world.put(DataNode::new(id, addr.to_owned(), "default", set, MediaType::SSD));
+    }
+
     /// Marks a partition as read-only.
     fn close(&mut self, id: u64) {
         let dp = DataPartition::clone(&self.world.state.data_partitions[&PartitionId(id)]);
@@ -396,13 +401,7 @@ fn replicas_on_one_machine_are_separated_where_that_is_forbidden() {
     for is_allowed in [true, false] {
         let (mut lab, twin) = (Lab::new(3, Duty::Placement), node(1).replace("17310", "17311"));
         lab.world.rules.several_replicas_per_machine = is_allowed;
-        lab.world.put(DataNode::new(
-            NodeId(77),
-            twin.clone(),
-            "default",
-            NodeSetId(1),
-            MediaType::SSD,
-        ));
+        lab.add_node(&twin);
         lab.place(7, &[node(1), node(2), twin]);
         let moves: Vec<_> =
             lab.run(2).into_iter().map(|it| (it.from.starts_with("10.1.1.1:"), it.to)).collect();
@@ -415,13 +414,7 @@ fn a_missing_replica_shares_a_machine_only_if_no_other_has_room() {
     let twin = node(1).replace("17310", "17311");
     for (used, expected) in [(250, node(3)), (475, twin.clone())] {
         let mut lab = Lab::new(3, Duty::Heal);
-        lab.world.put(DataNode::new(
-            NodeId(77),
-            twin.clone(),
-            "default",
-            NodeSetId(1),
-            MediaType::SSD,
-        ));
+        lab.add_node(&twin);
         lab.place(7, &[1, 2].map(node));
         lab.fill(&[[0, 0], [0, 0], [used, used]]);
         assert_eq!(lab.run(2).remove(0).to, expected);

@@ -30,7 +30,7 @@ const NUMBERS_SKIPPED: u64 = 10_000;
 /// It must follow the copy: a node that creates an extent with a lower number may lower its counter.
 pub(super) async fn hand_over(target: Target<'_>) -> Result<bool, ApiError> {
     let Target { master, mv, from } = target;
-    let Some(first) = from.first().filter(|_| !mutant!("a copy numbers its extents anew")) else {
+    let Some(first) = from.first().filter(|_| !mutant!("a copy reuses extent numbers")) else {
         return Ok(false);
     };
     let mut highest = FIRST_COUNT;
