@@ -417,7 +417,7 @@ fn a_missing_replica_shares_a_machine_only_if_no_other_has_room() {
         lab.add_node(&twin);
         lab.place(7, &[1, 2].map(node));
         lab.fill(&[[0, 0], [0, 0], [used, used]]);
-        assert_eq!(lab.run(2).remove(0).to, expected);
+        assert_eq!(lab.run(12).remove(0).to, expected);
     }
 }
 
