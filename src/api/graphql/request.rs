@@ -83,8 +83,11 @@ fn check_fragments<'a>(
             Selection::Spread { fragment, .. } => {
                 let found = document.fragments.iter().find(|(name, _)| name == fragment);
                 let (name, selections) = found.ok_or("unknown fragment")?;
-                if inside.contains(&name.as_str()) || inside.len() > DEPTH_MAX {
+                if inside.contains(&name.as_str()) {
                     return Err("fragment contains itself".into());
+                }
+                if inside.len() > DEPTH_MAX {
+                    return Err(format!("fragments are nested more than {DEPTH_MAX} deep"));
                 }
                 if used.insert(name) {
                     inside.push(name);
