@@ -150,6 +150,7 @@ pub const OF_TESTS: &[Mutant] = &[
     Mutant { name: "the inodes of a missing partition are given again", caught_by: "restores" },
     Mutant { name: "a failed disk is forgotten", caught_by: "hazards" },
     Mutant { name: "an empty mount point is a disk", caught_by: "hazards" },
+    Mutant { name: "a restarted node has all its disks", caught_by: "hazards" },
     Mutant { name: "a stray replica is no obstacle", caught_by: "hazards" },
     Mutant { name: "backups stay under their path", caught_by: "hazards" },
     Mutant { name: "data replicas share a machine without need", caught_by: "hazards" },

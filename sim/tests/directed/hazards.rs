@@ -53,13 +53,17 @@ fn an_unmounted_disk_gets_no_replica() {
     on_single_master(AGED, |it| async move {
         use_both_disks(&it).await;
         let (fleet, host) = (it.cluster.fleet(), it.hosts().await.remove(0));
-        it.kill(&host);
+        let node = fleet.addrs().iter().position(|addr| *addr == host).unwrap();
+        it.cluster.kill_node(node, Crash::Process);
         fleet.unmount(&host, "/disk1");
         it.pass(2).await;
         it.start(&host);
-        it.pass(15).await;
-        it.ask(GROW).await;
-        assert_eq!(fleet.breaches(), []);
+        // Before its first report, and after it.
+        for pause in [100, 15_000] {
+            it.cluster.world().sleep(Duration::from_millis(pause)).await;
+            it.ask(GROW).await;
+            assert_eq!(fleet.breaches(), []);
+        }
     });
 }
 

@@ -53,6 +53,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("the inodes of a missing partition are given again", "the_inodes", "ranges overlap"),
     ("a failed disk is forgotten", "a_failed_disk", "neither"),
     ("an empty mount point is a disk", "an_unmounted_disk", "mount point"),
+    ("a restarted node has all its disks", "an_unmounted_disk", "mount point"),
     ("a stray replica is no obstacle", "an_outdated_replica", "is a host"),
     ("backups stay under their path", "a_needed_backup", "the backup is gone"),
     ("data replicas share a machine without need", "data_replicas_avoid", "share a machine"),

@@ -8,6 +8,7 @@ use super::members::{self, Group};
 use crate::ids::{PartitionId, Term};
 use crate::master::Master;
 use crate::master::divergence::{check_heir, check_source};
+use crate::master::fresh::await_disks;
 use crate::master::moves::ask_meta::ask_meta;
 use crate::master::replica::Replicas;
 use crate::model::{DataPartition, Leftover, Move, PartitionKey, PartitionKind, Phase};
@@ -246,6 +247,9 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
 
 /// Has a node create its replica, on a disk that has room for it. It does not start raft.
 async fn create_replica(master: &Master, on: &str, disk: &str, dp: &DataPartition) -> Answer {
+    if let Err(why) = await_disks(master, on).await {
+        return why.into();
+    }
     let moment = master.moment();
     let (state, id) = (&moment.state, dp.partition_id);
     let size = state.volumes.get(&dp.vol_id).map_or(0, |volume| volume.data_partition_size);

@@ -3,10 +3,13 @@
 use crate::master::Master;
 use crate::master::heartbeat::{Heartbeats, heartbeat_opcode};
 use crate::model::PartitionKind;
+use crate::mutants::mutant;
 use crate::nodes::{CallError, new_task};
 use crate::plan::capability::REQUEST_ID;
+use crate::plan::readdressed::is_unheard;
 use crate::plan::reports::{NodeKey, Visitor};
 use crate::wire::report::Response;
+use crate::wire::result_code::ResultCode;
 use crate::wire::task::Subject;
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
@@ -68,6 +71,30 @@ pub(crate) async fn report_now(
     });
     let answers: Vec<_> = asked.buffer_unordered(REPORTS_AWAITED_AT_A_TIME).collect().await;
     answers.into_iter().flatten().collect()
+}
+
+/// Precedes the creation of a data replica. Only the first report of a restarted node shows whether its disks
+/// are mounted, and it would put the replica below an empty mount point.
+pub(crate) async fn await_disks(master: &Master, addr: &str) -> Result<(), CallError> {
+    let (node, moment) = ((PartitionKind::Data, addr.to_owned()), master.moment());
+    let has_restarted = {
+        let reports = &master.live().reports;
+        reports.newcomers.starts.contains_key(&node)
+            && is_unheard(&moment.view(reports), node.0, addr)
+    };
+    if !has_restarted
+        || moment.state.data_partition_count_on(addr) == 0
+        || mutant!("a restarted node has all its disks")
+    {
+        return Ok(());
+    }
+    match report_now(master, [node].into()).await.pop_first() {
+        Some((_, why)) => Err(CallError::Refused {
+            code: ResultCode::ERR,
+            message: format!("{addr} has restarted, and has not reported its disks: {why}"),
+        }),
+        None => Ok(()),
+    }
 }
 
 async fn ask(

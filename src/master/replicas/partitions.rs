@@ -11,6 +11,7 @@ use crate::master::Master;
 use crate::master::adoption::survey::make_room;
 use crate::master::cleanup::abandon;
 use crate::master::fault_domains::prepare_groups;
+use crate::master::fresh::await_disks;
 use crate::master::live::Live;
 use crate::master::ongoing::Doing;
 use crate::model::pools::MEMORY_STORE;
@@ -122,10 +123,11 @@ async fn build_data_partition(
         hosts: chosen.hosts.clone().into(),
         ..Default::default()
     };
-    let sends = chosen.hosts.iter().map(|host| {
+    let sends = chosen.hosts.iter().map(async |host| {
+        await_disks(master, host).await?;
         let decommissioned_disks = unusable_disks(&master.moment().view(&master.reports()), host);
         let request = CreateDataPartitionRequest { decommissioned_disks, ..request.clone() };
-        master.call(host, Opcode::CREATE_DATA_PARTITION, Subject::DataPartition(id), request)
+        master.call(host, Opcode::CREATE_DATA_PARTITION, Subject::DataPartition(id), request).await
     });
     let mut disks = Vec::new();
     let mut failed = None;
