@@ -173,7 +173,7 @@ const NODES: &[Mutant] = &[
     Mutant { name: "a discard is taken back without replicas", caught_by: "T4" },
     Mutant { name: "a new replica is the first host", caught_by: "G10" },
     Mutant { name: "a part of the reports lifts a limit", caught_by: "T5" },
-    Mutant { name: "the next leader forgets who is over his limit", caught_by: "T5" },
+    Mutant { name: "the next leader forgets which users are over their limits", caught_by: "T5" },
 ];
 
 const CLIENTS: &[Mutant] = &[

@@ -2,7 +2,7 @@
 
 use super::fleet::{Breach, Fleet, State};
 use serde_json::{Map, json};
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 /// What a node does not know of its lost disk.
 #[derive(Default)]
@@ -10,7 +10,7 @@ pub(super) struct Absent {
     /// It takes the empty mount point for the disk.
     is_unnoticed: bool,
     /// Replicas that are still on that disk, although the node has confirmed their deletion.
-    undeleted: BTreeMap<u64, String>,
+    undeleted: BTreeSet<u64>,
 }
 
 impl State {
@@ -30,7 +30,7 @@ impl State {
     /// The node is told to delete a replica, and cannot if that is on its lost disk.
     pub(super) fn note_undeleted(&mut self, addr: &str, pid: u64) {
         if let Some(node) = self.node(addr).filter(|it| it.has_lost(pid)) {
-            node.absent.undeleted.insert(pid, node.view.parts[&pid].disk.clone());
+            node.absent.undeleted.insert(pid);
         }
     }
 
@@ -38,7 +38,7 @@ impl State {
     pub(super) fn find_undeleted(&mut self, addr: &str, has_paths: bool) {
         let Some(node) = self.node(addr).filter(|it| it.lost_disk.is_none()) else { return };
         let found = std::mem::take(&mut node.absent.undeleted);
-        let twice = found.keys().find(|pid| node.view.parts.contains_key(pid));
+        let twice = found.iter().find(|pid| node.view.parts.contains_key(pid));
         if let Some(pid) = twice.filter(|_| !has_paths) {
             let what = format!("serves neither of its two copies of partition {pid}");
             self.breaches.push(Breach { node: addr.to_owned(), what });

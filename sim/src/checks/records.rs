@@ -282,10 +282,9 @@ impl Records {
                 return violation(format!("clients may write to discarded data partition {name}"));
             }
             let hidden = if is_for_clients { self.hidden(&name, *from, *to) } else { vec![] };
+            let has_limits = record["ID"].as_u64().is_some_and(|id| self.with_limits.contains(&id));
             for version in alive {
                 let mut stored = Cow::Borrowed(&version.record);
-                let has_limits =
-                    record["ID"].as_u64().is_some_and(|id| self.with_limits.contains(&id));
                 if has_limits && record["EnableQuota"] == true {
                     stored.to_mut().insert("EnableQuota".into(), true.into());
                 }

@@ -178,7 +178,6 @@ fn a_rollback_through_a_leader_that_has_lost_its_replica_is_repeated() {
     });
 }
 
-/// A starting node sets aside a replica that is listed on another disk.
 #[test]
 fn a_drain_does_not_succeed_beside_a_replica_that_it_has_missed() {
     on_partition(AGED, |it| async move {

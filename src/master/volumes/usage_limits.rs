@@ -41,7 +41,7 @@ pub async fn record_limits(master: &Master, id: VolumeId) -> Result<(), ApiError
             limits.truncate(space.limits.len());
             let differs = |(old, new): (&UidLimit, &UidLimit)| old.limited != new.limited;
             if space.limits.iter().zip(&limits).any(differs)
-                && !mutant!("the next leader forgets who is over his limit")
+                && !mutant!("the next leader forgets which users are over their limits")
             {
                 txn.expect(&space.key());
                 txn.put(UidSpace { limits: limits.into(), ..(**space).clone() });

@@ -63,8 +63,13 @@ impl Tenant {
             self.stopped.begin_term();
             self.in_view.begin_term();
         }
-        for order in cluster.fleet().take_orders() {
-            if let Some(stops) = is_limited_in_view(cluster) {
+        let orders = cluster.fleet().take_orders();
+        if orders.is_empty() {
+            return Ok(());
+        }
+        let is_limited = is_limited_in_view(cluster);
+        for order in orders {
+            if let Some(stops) = is_limited {
                 let node = format!("the view beside {}", order.node);
                 self.in_view.observe(Order { node, stops }, self.is_over, now)?;
             }
