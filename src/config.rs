@@ -143,7 +143,7 @@ pub struct Config {
     pub single_node_mode: bool,
     /// `holdUnknownNodes`: a storage node with an unknown address waits until it is admitted.
     pub hold_unknown_nodes: bool,
-    /// `autopilot`: the duties that are on in a new cluster.
+    /// `autopilot`: the duties that are on in a new cluster. `heal` also applies to any that has no mode for it.
     pub autopilot: Vec<Duty>,
     /// `maxWritableDataPartitionCnt`.
     pub writable_data_partitions_max: u64,
@@ -441,9 +441,11 @@ impl Config {
             legacy_data_media_type,
             single_node_mode: r.flag("singleNodeMode", false),
             autopilot: match r.listed("autopilot") {
-                None => Vec::new(),
-                Some(text) => Duty::list(&text.trim().to_lowercase())
-                    .ok_or_else(|| r.error("autopilot", Duty::EXPECTED))?,
+                None => vec![Duty::Heal],
+                Some(text) if text.trim().eq_ignore_ascii_case("none") => Vec::new(),
+                Some(text) => Duty::list(&text.trim().to_lowercase()).ok_or_else(|| {
+                    r.error("autopilot", format_args!("none, {}", Duty::EXPECTED))
+                })?,
             },
             hold_unknown_nodes: r.safeguard("holdUnknownNodes")?,
             writable_data_partitions_max: r.ranged(
@@ -507,7 +509,10 @@ fn backups(r: &Reader<'_>) -> Result<Option<Backups>, ConfigError> {
     let interval = r.integer_in("backupInterval", 1..=i64::from(u32::MAX), 86_400_u32)?;
     let kept = r.integer_in("backupsKept", 1..=1 << 20, 7)?;
     let interval = Duration::from_secs(interval.into());
-    Ok(r.text("backupDir").map(|dir| Backups { dir: dir.into(), interval, kept }))
+    // Not inside: a restore empties `storeDir`.
+    let beside_store = r.text("storeDir").map(|it| format!("{}-backups", it.trim_end_matches('/')));
+    let dir = r.text("backupDir").or(beside_store).filter(|it| !it.eq_ignore_ascii_case("none"));
+    Ok(dir.map(|dir| Backups { dir: dir.into(), interval, kept }))
 }
 
 /// An optional port: none if it is missing, 0 or invalid.

@@ -119,11 +119,21 @@ enum Command {
     },
 }
 
+impl Command {
+    fn writes_secrets(&self) -> bool {
+        use Command::{Export, Import, Rebuild, Restore, Takeover};
+        matches!(self, Takeover(_) | Import(_) | Restore(_) | Rebuild(_) | Export(_))
+    }
+}
+
 fn main() -> ExitCode {
     // The local time zone must be read while there is only one thread.
     let offset = UtcOffset::current_local_offset().unwrap_or(UtcOffset::UTC);
     let arguments = cli::arguments::parse::<Arguments>();
     BUILD.get_or_init(version::short);
+    if arguments.command.as_ref().is_none_or(Command::writes_secrets) {
+        env::private::create_privately();
+    }
     let file = match &arguments.command {
         Some(Command::Init(init)) => return ended(init.run()),
         Some(Command::Dev { arguments }) => return dev::main(arguments),
@@ -247,6 +257,7 @@ async fn run(Ready { env, config, config_text }: Ready, offset: UtcOffset) -> Re
     preflight::refuse_superseded(&config.store_dir)?;
     preflight::refuse_go_directories(&config).map_err(|(key, why)| format!("{key} {why}"))?;
     let (dir, consul) = (config_file::log_dir(&config), Registration::of(&config, &config_text));
+    dir.iter().for_each(|it| cfs_master::env::private::make_entries_private(&it.join("master")));
     let options = log::Options {
         dir,
         level: config.log_level,
@@ -257,6 +268,7 @@ async fn run(Ready { env, config, config_text }: Ready, offset: UtcOffset) -> Re
     };
     log::init(options).map_err(|e| format!("logDir: {e}"))?;
     tracing::info!(target: ALWAYS, "cfs-master {}", version::full());
+    stores::close_retired_directories(&config);
     if let Some(warning) = version::warning() {
         tracing::warn!(target: ALWAYS, "{warning}");
     }

@@ -115,7 +115,7 @@ pub(crate) async fn consensus(mut env: Env, mut config: Config) -> Result<Consen
         retain_logs: config.retain_logs,
     };
     let (states, asks_for_rights) = (published.clone(), !config.protection_off);
-    let is_guarded = Arc::new(move || asks_for_rights && states.get().guards_raft());
+    let is_guarded = Arc::new(move || asks_for_rights && states.get().access_mode().refuses());
     let access = raft::Access { cluster: config.cluster_name.clone(), is_guarded };
     // Requests may keep every other thread busy: heartbeats between masters must not wait for them.
     let raft = raft::start_with(env.toward(Whom::Masters), options, log_store, machine, access);

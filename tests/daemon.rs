@@ -7,6 +7,8 @@ mod ask;
 mod container;
 #[path = "daemon/ctl.rs"]
 mod ctl;
+#[path = "daemon/defaults.rs"]
+mod defaults;
 #[path = "daemon/disks.rs"]
 mod disks;
 #[path = "daemon/faults.rs"]

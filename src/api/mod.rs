@@ -14,7 +14,7 @@ pub mod service;
 
 // The folders group files by subject; they are not part of a module's path.
 use access::audit;
-pub use access::{auth, guard};
+pub use access::{auth, guard, programs};
 pub(crate) use connection::bodies;
 use connection::{body, idle, io, request_line, side_ports};
 pub use connection::{client, posts, server};

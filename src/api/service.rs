@@ -35,7 +35,7 @@ use crate::go::form::{self, Source};
 use crate::limits;
 use crate::master::Master;
 use crate::master::leadership::Leadership;
-use crate::model::{Mode, Role};
+use crate::model::Role;
 use crate::mutants::mutant;
 use crate::wire::reply::{ApiError, code};
 use axum::body::Body;
@@ -283,7 +283,7 @@ impl Service {
         let (state, now) = (self.master.state(), self.master.env.wall().secs());
         let asker = Arc::new(Principal::of(&state, now, &head, peer));
         let is_known = asker.is_vouched || !proxy::was_passed_on(&head.headers);
-        if self.mode(&state) == Mode::Enforce && !is_known {
+        if self.mode(&state).refuses() && !is_known {
             return proxy::not_served("cannot verify the caller of a forwarded request".to_owned());
         }
         let mut ctx = Ctx {
@@ -331,8 +331,11 @@ impl Service {
         if asked_at_start || (role == Role::Node && effect != Effect::Read) {
             return Ok(None);
         }
-        let who = if ctx.asker.name.is_empty() { &ctx.asker.addr } else { &ctx.asker.name };
-        self.shares.place(&self.master.env, who.clone()).await.map(Some).ok_or(())
+        self.shares
+            .place(&self.master.env, ctx.asker.identity().to_owned())
+            .await
+            .map(Some)
+            .ok_or(())
     }
 }
 

@@ -14,7 +14,7 @@ use http::{Method, Request, Response, StatusCode};
 use parking_lot::Mutex;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// The variable that may hold a token.
@@ -47,6 +47,9 @@ pub struct ClientOptions {
     /// The one that answered last comes first. Empty until they are looked up.
     #[arg(skip)]
     masters: Arc<Mutex<Vec<String>>>,
+    /// The token that their addresses began with.
+    #[arg(skip)]
+    address_token: Arc<OnceLock<String>>,
     #[arg(skip)]
     evidence_age_secs: Arc<Mutex<Option<u64>>>,
 }
@@ -74,8 +77,12 @@ impl ClientOptions {
         within: Duration,
     ) -> Result<Response<Bytes>, String> {
         let (client, mut failures) = (Client::new(self.env()?, 0), Vec::new());
-        let (all, target) = (self.masters()?, self.with_ticket(target)?);
-        for (at, addr) in all.iter().enumerate() {
+        let (mut all, target) = (self.masters()?, self.with_ticket(target)?);
+        // Without a credential, only the master of this machine can tell who the caller is.
+        if all.len() > 1 && self.token()?.is_none() && self.cert.is_none() {
+            all.sort_by_cached_key(|it| !masters::is_here(it));
+        }
+        for (at, addr) in all.clone().iter().enumerate() {
             let is_last = at + 1 == all.len();
             // Once a change is sent to a master that hangs, it is not safe to send it to the next.
             if !is_last && !self.responds(addr).await {
@@ -103,7 +110,8 @@ impl ClientOptions {
                     failures.push(format!("{addr} has no leader"))
                 }
                 answer => {
-                    self.masters.lock().rotate_left(at);
+                    all.rotate_left(at);
+                    *self.masters.lock() = all;
                     let age = answer.as_ref().ok().and_then(|it| it.headers().get(AGE_HEADER));
                     *self.evidence_age_secs.lock() =
                         age.and_then(|it| it.to_str().ok()?.parse().ok());
@@ -130,7 +138,7 @@ impl ClientOptions {
 
     /// The same credentials for one master alone.
     pub fn only(&self, typed: &str) -> Result<Self, String> {
-        let addr = vec![masters::master(typed, self.ca.is_some())?];
+        let addr = vec![masters::master(masters::split_token(typed).1, self.ca.is_some())?];
         Ok(Self { masters: Arc::new(Mutex::new(addr.clone())), addr, ..self.clone() })
     }
 
@@ -152,7 +160,11 @@ impl ClientOptions {
     pub fn masters(&self) -> Result<Vec<String>, String> {
         let mut all = self.masters.lock();
         if all.is_empty() {
-            *all = masters::find(&self.addr, self.ca.is_some())?;
+            for found in masters::find(&self.addr, self.ca.is_some())? {
+                let (token, addr) = masters::split_token(&found);
+                token.into_iter().for_each(|it| _ = self.address_token.set(it));
+                all.push(addr.to_owned());
+            }
         }
         Ok(all.clone())
     }
@@ -182,7 +194,7 @@ impl ClientOptions {
     fn token(&self) -> Result<Option<String>, String> {
         let text = match &self.token_file {
             Some(file) => Some(secret(file, "token")?),
-            None => std::env::var(TOKEN).ok(),
+            None => std::env::var(TOKEN).ok().or_else(|| self.address_token.get().cloned()),
         };
         let token = text.map(|text| {
             text.trim()
@@ -202,7 +214,7 @@ impl ClientOptions {
 
 /// `HOST:PORT` of a master without TLS, as people type it.
 pub fn plain_address(typed: &str) -> Result<String, String> {
-    masters::master(typed.trim(), false)
+    masters::master(masters::split_token(typed.trim()).1, false)
 }
 
 pub fn secret(file: &Path, what: &str) -> Result<String, String> {

@@ -13,6 +13,7 @@ mod adopt;
 mod answer;
 mod autopilot;
 mod change;
+mod connect;
 mod delete;
 mod diagnose;
 mod disk;
@@ -133,6 +134,9 @@ enum Command {
     Adopt(adopt::Command),
     #[command(flatten)]
     Access(access::Command),
+    /// Create a token for a program, and print what its configuration needs.
+    #[command(after_help = example!("connect objectnode", "connect cfs-cli --name anna"))]
+    Connect(connect::Connect),
     /// Delete a volume or user, decommission a node, or remove a master. Shows the impact and asks
     /// for confirmation first.
     #[command(after_help = example!("delete volume photos --confirm photos"))]
@@ -165,6 +169,7 @@ pub async fn run(ctl: &Ctl) -> Outcome {
         Command::Restart(it) => it.run(ctl).await,
         Command::Adopt(it) => it.run(ctl).await,
         Command::Access(it) => it.run(ctl).await,
+        Command::Connect(it) => it.run(ctl).await,
         Command::Delete(it) => it.run(ctl).await,
     };
     if let Some(secs) = ctl.client.evidence_age_secs() {

@@ -79,7 +79,6 @@ impl Init {
             ("logDir", self.logs.display().to_string()),
             ("logLevel", "info".to_owned()),
             ("exporterPort", "17020".to_owned()),
-            ("autopilot", "heal".to_owned()),
         ];
         let line = |(key, value): (&str, String)| {
             format!("  {}: {}", serde_json::json!(key), serde_json::json!(value))

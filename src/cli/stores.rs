@@ -18,4 +18,4 @@ pub use rebuild::Rebuild;
 pub use restore::Restore;
 pub use schedule::{back_up_regularly, write_whole};
 pub use source::read_state;
-pub use takeover::{Ready, Takeover};
+pub use takeover::{Ready, Takeover, close_retired_directories};

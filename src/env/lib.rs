@@ -8,6 +8,10 @@
 
 pub mod disks;
 #[cfg(feature = "production")]
+mod local_user;
+#[cfg(feature = "production")]
+pub mod private;
+#[cfg(feature = "production")]
 pub mod rocks;
 pub mod saved;
 pub mod storage;
@@ -115,6 +119,10 @@ pub trait Io: AsyncRead + AsyncWrite + Send + Unpin {
     /// The names in the peer's certificate, known when the first byte is read.
     fn certified(&self) -> Option<Names> {
         None
+    }
+    /// Of a connection that was just accepted: its peer runs on this machine, as root or as this process's user.
+    fn is_privileged(&self) -> bool {
+        false
     }
 }
 

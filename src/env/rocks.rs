@@ -120,6 +120,7 @@ impl RocksStore {
         // The records have the secret keys of all users.
         let new = fs::DirBuilder::new().recursive(true).mode(0o700).create(&dir);
         new.map_err(|e| failed(e.to_string()))?;
+        crate::private::make_private(&dir);
         let opened = DB::open(options, &dir).map_err(|e| match e.kind() {
             ErrorKind::Corruption => failed(format!("the store is damaged ({e}). While a quorum of the other masters is up, remove this one, empty its directories and add it again")),
             _ => failed(e.to_string()),

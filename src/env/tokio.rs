@@ -261,6 +261,14 @@ impl Io for TokioIo {
             let _ = stream.set_zero_linger();
         }
     }
+
+    fn is_privileged(&self) -> bool {
+        let ends =
+            self.stream.as_ref().and_then(|it| it.peer_addr().ok().zip(it.local_addr().ok()));
+        ends.is_some_and(|(peer, local)| {
+            crate::local_user::is_privileged(canonical(peer), canonical(local))
+        })
+    }
 }
 
 impl AsyncRead for TokioIo {

@@ -19,6 +19,7 @@ use crate::master::checks::{
 use crate::master::cleanup::cleanup_round;
 use crate::master::deletion::delete_volumes;
 use crate::master::divergence::{DIVERGENCE_INTERVAL, divergence_round};
+use crate::master::duties::turn_on_defaults;
 use crate::master::empty_partitions::clean_round;
 use crate::master::fault_domains::{check_fault_domains, found_fault_domains};
 use crate::master::heartbeat::heartbeat_round;
@@ -32,6 +33,7 @@ use crate::master::moves::repairing::{
 use crate::master::moves::replica_meta::{remove_forgotten_members, repair_replica_meta};
 use crate::master::moves::{appends, carry_out_moves};
 use crate::master::nodes::contacts::note_contacts;
+use crate::master::stages;
 use crate::master::standby::watch_others;
 use crate::master::usage_limits::record_all_limits;
 use crate::master::version::raise_version;
@@ -188,7 +190,13 @@ impl Round {
 const ROUNDS: &[Round] = &[
     Round::urgent("heartbeats", limits::HEARTBEAT_INTERVAL, |m, _| Box::pin(heartbeat_round(m))),
     Round::urgent("silent nodes", CONTACTS_INTERVAL, |m, _| Box::pin(note_contacts(m))),
-    Round::new("version", VERSION_CHECK_INTERVAL, |m, _| Box::pin(raise_version(m))),
+    Round::new("version", VERSION_CHECK_INTERVAL, |m, _| {
+        Box::pin(async move {
+            raise_version(m).await;
+            turn_on_defaults(m).await;
+            stages::advance(m).await;
+        })
+    }),
     Round::changing("moved partitions", MOVED_CHECK_INTERVAL, |m, term| {
         Box::pin(settle_moved_partitions(m, term))
     }),
@@ -354,7 +362,7 @@ impl LeaderTasks {
 }
 
 impl Master {
-    /// Writes the cluster record and the root user of a new cluster.
+    /// Writes the cluster record and the root user of a new cluster, and protects any that is not yet.
     async fn found_cluster(&self) -> Result<(), ApiError> {
         let name = self.config.cluster_name.clone();
         let created = self.env.wall().secs();
@@ -390,6 +398,7 @@ impl Master {
                 txn.put(key);
             }
             found_fault_domains(self, state, txn);
+            stages::begin(self, state, txn);
             Ok(())
         })
         .await

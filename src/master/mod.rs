@@ -26,10 +26,11 @@ pub mod settings;
 mod volumes;
 
 // The folders group files by subject; they are not part of a module's path.
-pub use access::{audit, caller, rights, users};
+use access::owner_limits;
+pub use access::{audit, caller, rights, stages, users};
 use group::speculative;
 pub use group::{commit, machine, masters, safeguards, version};
-pub(crate) use group::{instance, standby};
+pub(crate) use group::{duties, instance, standby};
 pub(crate) use nodes::probe;
 pub use nodes::{admission, fault_domains, fresh, heartbeat, register, reported, senders};
 use replicas::ongoing;

@@ -79,6 +79,8 @@ record! {
         /// Clients are shown no flash groups. Not in v3.5.3, which forgets it at a change of
         /// leader.
         flash_groups_off: bool = "FlashGroupsOff", unless is_unset;
+        /// Ours: new volumes of the CSI driver may exceed their capacity.
+        csi_capacity_off: bool = "CsiCapacityOff", unless is_unset;
         /// Limit of manual flash tasks at a time, if an operator set one. Not in v3.5.3 either.
         flash_task_limit: Option<i32> = "FlashTaskLimit", unless is_unset;
         /// Of CubeFS 3.6, as the next one. 0 is none, 1 weak, 2 strong.

@@ -64,8 +64,8 @@ pub use moves::{
 };
 pub use nodes::{DataNode, DecommissionDisk, IgnoredPartition, MetaNode};
 pub use own::{
-    Admission, CreateIntent, FlashEviction, Imported, QuietKind, Restored, SettingChange, Silence,
-    Survey, Tombstone, VolumeIntent,
+    Admission, ApprovedStop, CreateIntent, FlashEviction, Imported, QuietKind, Restored,
+    SettingChange, Silence, Survey, Tombstone, VolumeIntent,
 };
 pub use protection::{Audited, Mode, Proof, Protection, Right, Role};
 pub use record::{Extra, Record, Unreadable};

@@ -136,7 +136,27 @@ record! {
         reason: String = "reason";
         /// Address of the caller.
         by: String = "by";
+        /// Of a node or a master, with or without maintenance.
+        stop: Option<ApprovedStop> = "stop", unless Option::is_none;
     }
+}
+
+impl Silence {
+    pub fn is_over(&self, wall_secs: i64) -> bool {
+        self.until.max(self.stop.as_ref().map_or(0, |it| it.until)) <= wall_secs
+    }
+}
+
+/// Until it ends, or the process has restarted, other stops are judged as if this one had happened.
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct ApprovedStop {
+    /// Unix seconds.
+    pub until: i64,
+    pub by: String,
+    /// What told the process from its successor, if the leader knew.
+    pub instance: Option<String>,
+    pub has_restarted: bool,
 }
 
 /// The released name of [`Silence`].

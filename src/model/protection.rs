@@ -1,6 +1,9 @@
 //! Who may do what, and who did it. Our own records.
 
-use super::record::record;
+use super::Volume;
+use super::record::{is_unset, record};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// Declares an enum whose values have names.
@@ -80,6 +83,11 @@ named! {
         Off = "off",
         /// It is done, logged and counted.
         Warn = "warn",
+        /// As `Standard`, but CubeFS programs need no role, and their addresses are remembered.
+        Learn = "learn",
+        /// It is refused. Everybody may read, and root on a master's machine is an admin.
+        Standard = "standard",
+        /// It is refused, and only grants count.
         Enforce = "enforce",
     }
 }
@@ -96,20 +104,101 @@ named! {
     }
 }
 
+impl Mode {
+    /// A request without the right to it is refused.
+    pub fn refuses(self) -> bool {
+        self > Self::Warn
+    }
+
+    /// Everybody may read, and root on a master's machine is an admin.
+    pub fn has_default_roles(self) -> bool {
+        matches!(self, Self::Learn | Self::Standard)
+    }
+}
+
+/// How far a cluster has protected itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Stage {
+    /// Release 1.0.0 wrote the record.
+    #[default]
+    Undecided,
+    Learning,
+    /// Only what looks like the CSI driver still needs no role.
+    AwaitsCsi,
+    Protected,
+    /// An operator has set the stored mode.
+    Chosen,
+}
+
+/// A CubeFS program that needs more than the reader role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Program {
+    /// One with an access key.
+    Mount,
+    /// One that reports from another address than its own.
+    Node,
+    ObjectNode,
+    Csi,
+}
+
+impl Program {
+    pub fn text(self) -> &'static str {
+        match self {
+            Self::Mount => "mount with an access key",
+            Self::Node => "node",
+            Self::ObjectNode => "object node",
+            Self::Csi => "CSI driver",
+        }
+    }
+}
+
+/// Addresses of programs that a cluster remembers.
+pub const PROGRAM_ADDRESSES_MAX: usize = 10_000;
+
+/// The CSI driver has named the volume or its owner.
+pub fn is_of_csi(volume: &Volume) -> bool {
+    volume.name.starts_with("pvc-") || volume.owner.starts_with("csi_")
+}
+
 record! {
     /// `~protection`: whether rights are asked for.
     pub struct Protection at Key::Protection {
-        /// A [`Mode`].
+        /// `off`, `warn` or `enforce`. See [`Protection::mode`].
         mode: String = "mode";
         /// By which masters know each other's requests.
         key: String = "key";
+        stage: Stage = "stage", unless is_unset;
+        /// Unix seconds; 0: no leader has begun to learn.
+        learns_until: i64 = "learns-until", unless is_unset;
+        /// By address. They may use those programs' routes without a role.
+        programs: BTreeMap<String, BTreeSet<Program>> = "programs", unless is_unset;
+        /// The credentials, or else the addresses, with which object nodes have called, in any mode.
+        object_nodes: BTreeSet<String> = "object-nodes", unless is_unset;
     }
 }
 
 impl Protection {
     pub fn mode(&self) -> Mode {
-        // That of a newer release asks for more, not for less.
-        Mode::parse(&self.mode).unwrap_or(Mode::Enforce)
+        match (self.mode.as_str(), self.stage) {
+            // Release 1.0.0 stored `off` without being asked to.
+            ("" | "off", Stage::Undecided | Stage::Learning) => Mode::Learn,
+            ("off", Stage::AwaitsCsi | Stage::Protected) => Mode::Standard,
+            // That of a newer release asks for more, not for less.
+            (stored, _) => Mode::parse(stored).unwrap_or(Mode::Enforce),
+        }
+    }
+
+    pub fn learn(&mut self, addr: &str, program: Program) {
+        if self.programs.len() < PROGRAM_ADDRESSES_MAX || self.programs.contains_key(addr) {
+            self.programs.entry(addr.to_owned()).or_default().insert(program);
+        }
+    }
+
+    /// Once the list is full, any caller may be missing from it.
+    pub fn may_be_object_node(&self, caller: &str) -> bool {
+        self.object_nodes.contains(caller) || self.object_nodes.len() >= PROGRAM_ADDRESSES_MAX
     }
 }
 

@@ -69,6 +69,8 @@ record! {
         /// Unix seconds at which the last scheduled runs started.
         scheduled: i64 = "scheduled";
         deep_scheduled: i64 = "deep-scheduled";
+        /// An operator has set the interval of deep scrubs.
+        is_deep_chosen: bool = "is-deep-chosen", unless std::ops::Not::not;
     }
 }
 

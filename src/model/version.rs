@@ -18,8 +18,6 @@ impl GroupVersion {
     pub const FIRST: u32 = 2;
     /// Verified moves, and the scrubber.
     pub const VERIFIED_MOVES: u32 = 3;
-    /// Masters prove to each other who they are, so that `enforce` can cover their port.
-    pub const PROVEN_MASTERS: u32 = 4;
     /// Every leader keeps the autopilot's record up to date.
     pub const AUTOPILOT: u32 = 4;
 }

@@ -39,6 +39,8 @@ record! {
         deletion_remaining_secs: Option<i64> = "DeletionRemainingSecs", unless is_unset;
         /// A client has mounted it. That mount would take the next volume of this name for its own.
         was_mounted: bool = "was-mounted", unless is_unset;
+        /// Unix seconds by which all clients have learned that they can write again, or elsewhere.
+        reopened_by: i64 = "reopened-by", unless is_unset;
         /// Set by v3.5.3 while a delayed deletion waits; without useful contents.
         user: Option<Box<Value>> = "User";
         cross_zone: bool = "CrossZone";

@@ -8,10 +8,13 @@
 use crate::env::View;
 use crate::env::storage::each_piece;
 use crate::limits::META_IDS_STAGGERED;
+use crate::master::rights::hash;
 use crate::model::key;
+use crate::model::protection::Stage;
 use crate::model::{
     Autopilot, Counter, DataNode, DataPartition, DecommissionDisk, DecommissionStatus, Key,
-    MetaPartition, Record, RestoreReplica, Restored, Survey, VersionList,
+    MetaPartition, Mode, Proof, Protection, Record, RestoreReplica, Restored, Right, Role, Survey,
+    VersionList,
 };
 use crate::offline::import::ImportError;
 use std::collections::BTreeMap;
@@ -42,7 +45,47 @@ pub fn restored(source: &dyn View, made: i64) -> Result<Pairs, ImportError> {
     }
     leave_ids_out(&mut pairs);
     doubt_versions(&mut pairs);
+    void_tokens(&mut pairs);
     Ok(pairs)
+}
+
+/// Any token may have been withdrawn since. Programs that had one go on while the cluster learns them again.
+fn void_tokens(pairs: &mut Pairs) {
+    let is_token = |key: &Vec<u8>, _: &mut Vec<u8>| {
+        matches!(str::from_utf8(key).ok().and_then(Key::parse), Some(Key::Right(Proof::Token, _)))
+    };
+    let is_of_program = |(_, value): &(Vec<u8>, Vec<u8>)| {
+        let right = Right::decode(&Key::Right(Proof::Token, String::new()), value);
+        right.is_ok_and(|it| matches!(it.role(), Role::Node | Role::ObjectNode))
+    };
+    let voided = Vec::from_iter(pairs.extract_if(.., is_token));
+    let key = Key::Protection.to_string().into_bytes();
+    let Some(record) = pairs.get(&key).filter(|_| voided.iter().any(is_of_program)).cloned() else {
+        return;
+    };
+    let learning = |it: &mut Protection| {
+        if it.mode().has_default_roles() {
+            (it.stage, it.learns_until) = (Stage::Learning, 0);
+        }
+    };
+    pairs.insert(key, changed(&Key::Protection, record, learning));
+}
+
+/// Under `enforce`, only a grant makes an admin. Adds a token with this secret then, and returns it.
+pub fn add_admin(pairs: &mut Pairs, secret: &str, now: i64) -> Option<String> {
+    let stored = pairs.get(Key::Protection.to_string().as_bytes())?;
+    Protection::decode(&Key::Protection, stored).ok().filter(|it| it.mode() == Mode::Enforce)?;
+    let (name, role) = ("restored".to_owned(), Role::Admin.text().to_owned());
+    let right = Right {
+        name,
+        role,
+        hash: hash(secret),
+        since: now,
+        by: "restore".into(),
+        ..Right::default()
+    };
+    pairs.insert(right.key().into(), right.encode());
+    Some(format!("{}.{secret}", right.name))
 }
 
 /// Any volume may have got snapshot versions since.

@@ -2,7 +2,8 @@
 
 use super::cluster::Cluster;
 use super::liveness::Liveness;
-use crate::model::{PartitionKind, QuietKind, Silence};
+use crate::model::{ApprovedStop, PartitionKind, QuietKind, Silence};
+use crate::state::State;
 use std::collections::BTreeSet;
 
 /// What operators need not be told of now.
@@ -18,6 +19,30 @@ pub fn is_in_maintenance(cluster: &Cluster<'_>, addr: &str, zone: &str) -> bool 
         quiets.get(&(kind, name.to_owned())).is_some_and(|it| it.until > cluster.wall_secs)
     };
     !quiets.is_empty() && (is(QuietKind::Node, addr) || is(QuietKind::Zone, zone))
+}
+
+/// An approval holds this long.
+pub const STOP_RESERVED_SECS: i64 = 300;
+
+/// The nodes and masters that may be stopped at any moment.
+pub fn approved_stops(
+    state: &State,
+    wall_secs: i64,
+) -> impl Iterator<Item = (&str, &ApprovedStop)> {
+    let all = state.quiets.values().filter_map(|it| Some((it.name.as_str(), it.stop.as_ref()?)));
+    all.filter(move |(_, it)| it.until > wall_secs && !it.has_restarted)
+}
+
+/// The other nodes and masters that count as down when these stop. Within a maintenance, only approvals do.
+pub fn announced<'a>(cluster: &Cluster<'a>, stopping: &[&str]) -> BTreeSet<&'a str> {
+    let planned = cluster.nodes().filter(|(_, addr, zone)| is_in_maintenance(cluster, addr, zone));
+    let mut all = BTreeSet::from_iter(planned.map(|(_, addr, _)| addr));
+    if stopping.iter().any(|it| all.contains(it)) {
+        all.clear();
+    }
+    all.extend(approved_stops(cluster.state, cluster.wall_secs).map(|(addr, _)| addr));
+    all.retain(|it| !stopping.contains(it));
+    all
 }
 
 /// The nodes in maintenance. There are none while a node elsewhere is silent: then each replica

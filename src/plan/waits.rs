@@ -212,6 +212,7 @@ pub enum Reason {
         repaired: usize,
         all: usize,
     },
+    OnlyWritable,
     WriteBudget {
         moving: usize,
     },
@@ -285,7 +286,7 @@ impl Reason {
             | MayNotJoin { .. }
             | LeftoverNodeDown
             | MembersUnknown => Awaits::Node,
-            NextSearch { .. } | NoTarget { .. } | Reserved { .. } => Awaits::Room,
+            NextSearch { .. } | NoTarget { .. } | Reserved { .. } | OnlyWritable => Awaits::Room,
             Paused | Upgrade | OldNode { .. } | OnlyVersion { .. } | DutyNotOn { .. } => {
                 Awaits::Operator
             }
@@ -521,6 +522,10 @@ impl fmt::Display for Reason {
             LocalClients { secs } => write!(
                 f,
                 "it starts in {secs} s, once the clients on data nodes' machines write elsewhere"
+            ),
+            OnlyWritable => write!(
+                f,
+                "clients can write only to this partition: let its volume get another, or make it read-only to accept failed writes"
             ),
             WriteBudget { moving: 0 } => write!(
                 f,

@@ -68,6 +68,31 @@ fn is_news(cluster: &Cluster<'_>, facts: &Facts, at: Duration) -> bool {
     age < CLIENTS_KNOW_AFTER && age.as_secs() + FIRST_VIEW_SECS < volume_age_secs
 }
 
+/// Clients learn of their volume's storage class within this time.
+const CLASS_KNOWN_AFTER_SECS: i64 = 320;
+
+/// Notes when clients will know of a change after which they can write again, or write to other partitions.
+pub fn note_reopening(cluster: &Cluster<'_>, before: &Volume, after: &mut Volume) {
+    let [was, is] = [before, after].map(|it| Facts::of(cluster, it));
+    let secs = if before.vol_storage_class != after.vol_storage_class {
+        CLASS_KNOWN_AFTER_SECS
+    } else if (before.forbidden && !after.forbidden)
+        || (was.full && !is.full)
+        || was.full_media.len() > is.full_media.len()
+    {
+        CLIENTS_KNOW_AFTER.as_secs() as i64
+    } else {
+        return;
+    };
+    after.reopened_by = cluster.wall_secs + secs;
+}
+
+/// A time that lies further ahead comes from a wrong clock.
+fn is_being_reopened(cluster: &Cluster<'_>, volume: VolumeId) -> bool {
+    let by = cluster.state.volumes.get(&volume).map_or(0, |it| it.reopened_by);
+    (1..=CLASS_KNOWN_AFTER_SECS).contains(&by.saturating_sub(cluster.wall_secs))
+}
+
 /// The upper bound of `aftermath_secs`, and of every other wait for clients after a move.
 pub const AFTERMATH_MAX_SECS: i64 =
     VIEWS_RENEWED_SECS + (CLIENTS_KNOW_AFTER.as_secs() + PROLONGED_MAX.as_secs()) as i64;
@@ -188,6 +213,7 @@ impl Budgets {
         let is_new = arrival.is_some_and(|at| is_news(cluster, facts, at))
             && !mutant!("clients use a restarted node at once");
         !is_new
+            && !is_being_reopened(cluster, dp.vol_id)
             && !is_avoided(cluster, dp)
             && self
                 .volumes
@@ -210,6 +236,20 @@ impl Budgets {
     pub(crate) fn spares(&self, cluster: &Cluster<'_>, duty: Duty, dp: &DataPartition) -> bool {
         !matches!(duty, Duty::Heal | Duty::Replicas)
             && self.outlook_without(cluster, dp).is_some_and(|it| !matches!(it, Outlook::Now(_)))
+    }
+
+    /// # Errors
+    /// Clients can now write only to this partition, so a move that an operator has ordered would fail their writes.
+    pub(crate) fn leaves_another(
+        &self,
+        cluster: &Cluster<'_>,
+        dp: &DataPartition,
+    ) -> Result<(), Reason> {
+        match self.outlook_without(cluster, dp) {
+            Some(Outlook::AfterRefresh) => Err(Reason::WriteBudget { moving: 0 }),
+            Some(Outlook::Nowhere) => Err(Reason::OnlyWritable),
+            _ => Ok(()),
+        }
     }
 
     /// Clients can write only to this partition, also after their next refresh and after the moves in flight.

@@ -128,10 +128,9 @@ impl Contents {
         self.group_version() >= GroupVersion::VERIFIED_MOVES
     }
 
-    /// The raft port takes frames from masters only.
-    pub fn guards_raft(&self) -> bool {
-        self.protection.as_ref().is_some_and(|it| it.mode() == crate::model::Mode::Enforce)
-            && self.group_version() >= GroupVersion::PROVEN_MASTERS
+    /// What becomes of a request without the right to it, unless a master's configuration says otherwise.
+    pub fn access_mode(&self) -> crate::model::Mode {
+        self.protection.as_ref().map_or(crate::model::Mode::Learn, |it| it.mode())
     }
 
     /// An adoption after a restore has left something out, and not all nodes have been surveyed since.

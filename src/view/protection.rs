@@ -1,15 +1,23 @@
 //! Who may do what, and who changed what.
 
 use crate::go::GoTime;
-use crate::model::{Audited, Right};
+use crate::model::protection::{Program, Stage};
+use crate::model::{Audited, Mode, Right};
+use crate::state::State;
+use crate::view::units::age;
 use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// `/protection`.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct ProtectionView {
-    /// `off`, `warn` or `enforce`.
+    /// `off`, `warn`, `learn`, `standard` or `enforce`.
     pub mode: &'static str,
+    /// What the mode means now, and what comes next.
+    pub stage: String,
+    /// The programs that need no role, by address.
+    pub programs: BTreeMap<String, BTreeSet<Program>>,
     /// The configuration of this master says that it asks for no rights.
     pub off_here: bool,
     /// Requests without the right to them, since this master leads or runs.
@@ -48,15 +56,32 @@ pub struct UnentitledView {
     pub count: u64,
 }
 
+/// The mode of access control, what it means, and what comes next.
+pub fn stage_text(state: &State, now: i64) -> String {
+    let (mode, record) = (state.access_mode(), state.protection.as_ref());
+    let meaning = match mode {
+        Mode::Off => "permissions are not checked".to_owned(),
+        Mode::Warn => "requests that lack permission are allowed, logged and counted".to_owned(),
+        Mode::Learn => format!(
+            "CubeFS programs need no role yet, and their addresses are recorded. This ends in {}",
+            age(record.map_or(0, |it| it.learns_until - now).max(0).unsigned_abs())
+        ),
+        Mode::Standard if record.is_some_and(|it| it.stage == Stage::AwaitsCsi) => {
+            "but any CSI driver is still served. Grant it a role, then run: cfs-master ctl protect standard".to_owned()
+        }
+        Mode::Standard => "callers without a role can only read, and get no keys".to_owned(),
+        Mode::Enforce => "requests that lack permission are denied".to_owned(),
+    };
+    format!("{}: {meaning}", mode.text())
+}
+
 impl ProtectionView {
     pub fn text(&self) -> String {
-        let mut text = match self.mode {
-            "off" => "off: permissions are not checked\n".to_owned(),
-            "warn" => {
-                "warn: requests that lack permission are allowed, logged and counted\n".to_owned()
-            }
-            mode => format!("{mode}: requests that lack permission are denied\n"),
-        };
+        let mut text = format!("{}\n", self.stage);
+        for (addr, programs) in &self.programs {
+            let names = Vec::from_iter(programs.iter().map(|it| it.text())).join(", ");
+            text += &format!("learned at {addr}: {names}\n");
+        }
         if self.off_here {
             text += "protectionOff is set in this master's configuration: it does not check permissions\n";
         }

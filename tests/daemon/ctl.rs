@@ -55,7 +55,7 @@ impl Dev {
         };
         let mut lines = BufReader::new(dev.process.stdout.as_mut().unwrap()).lines();
         assert!(lines.any(|it| it.unwrap().ends_with("is the leader")));
-        dev.ok("ok-to-stop --wait @101");
+        dev.ok("ok-to-stop --wait --dry-run @101");
         dev
     }
 
@@ -222,7 +222,7 @@ fn a_token_manages_volumes_users_and_quotas() {
     anna("user set guest --description 'a&b=c'");
     for (path, warns) in [("", false), ("--path pub/", true)] {
         let granted = anna(&format!("user grant guest Logs-2024 read-only {path}"));
-        assert_eq!(granted["Preview"].to_string().contains("S3 ignores"), warns);
+        assert_eq!(granted["Preview"].to_string().contains("mounts only"), warns);
     }
     let guest = anna("user show guest --secret");
     assert_eq!(

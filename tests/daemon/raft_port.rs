@@ -6,7 +6,6 @@ use cfs_master::raft::frame::{Frame, FrameHeader, HEADER_LEN};
 use cfs_master::raft::message::{Envelope, Hello};
 use raft::eraftpb::{Message, MessageType};
 use serde_json::Map;
-use std::process::Command;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -38,20 +37,10 @@ async fn forge(from: u64, to: usize, term: u64) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn under_enforce_only_members_reach_raft() {
+async fn only_members_reach_raft() {
     let mut lab = started(Masters::new(NET, 3, Map::new()).unwrap()).await;
-    let granted = done(&lab, "/right/grant?token=anna&role=admin&format=json").await;
-    done(&lab, "/right/grant?address=127.0.0.0/8&role=operator&format=json").await;
     let first = leader(&lab).await;
-    assert!(forge(9, first, 1).await, "the frame is not even read without protection");
-    let mut enforce = Command::new(env!("CARGO_BIN_EXE_cfs-master"));
-    enforce.args(["ctl", "--addr", &lab.addr(first), "protect", "enforce"]);
-    assert!(
-        enforce.env("CFS_TOKEN", granted["data"].as_str().unwrap()).status().unwrap().success()
-    );
-    let is_guarded = || async { (!forge(9, first, 1).await).then_some(()) };
-    until(READY_WITHIN, || "the raft port is guarded".into(), is_guarded).await;
-
+    assert!(!forge(9, first, 1).await);
     let member = lab.ids().find(|i| *i != first).unwrap() as u64;
     assert!(!forge(9, first, 1_000).await && !forge(member, first, 1_000).await);
     let status = done(&lab, "/get/raftStatus").await;

@@ -212,6 +212,9 @@ async fn connections_and_their_bounds() {
 async fn a_change_is_made_although_its_client_goes_away() {
     let mut cluster = Cluster::start(182, 1).await;
     let mut stream = cluster.connect(1).await;
+    // The master asks who has opened a connection as it accepts it.
+    stream.write_all(b"GET /admin/getIp HTTP/1.1\r\nHost: test\r\n\r\n").await.expect("written");
+    read_until(&mut stream, "}}").await;
     let body = r#"{"id":"gone","type":3}"#;
     let request = format!(
         "POST /user/create HTTP/1.1\r\nHost: test\r\nContent-Length: {}\r\n\r\n{body}",
@@ -253,7 +256,7 @@ async fn followers_pass_on_once_and_find_the_next_leader() {
     let marked = "x-cfs-passed-on-by: 127.0.0.1:1\r\n";
     let reply = cluster.get(follower, "/vol/list", marked).await;
     assert!(reply.starts_with("HTTP/1.1 400 ") && reply.ends_with("no leader\n"), "{reply}");
-    assert!(cluster.get(leader, "/vol/list", marked).await.contains("\"code\":0"));
+    assert!(cluster.get(leader, "/vol/list", marked).await.contains("cannot verify the caller"));
 
     // Answered by the follower itself.
     assert!(cluster.get(follower, "/admin/getIp", "").await.contains("\"Cluster\":\"test\""));

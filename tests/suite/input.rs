@@ -169,14 +169,14 @@ async fn a_refused_backup_has_an_error_status() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_autopilot_of_an_import_advises_and_refuses_bad_orders() {
+async fn the_autopilot_of_an_import_does_not_balance_and_refuses_bad_orders() {
     let bench = Bench::start(96, json!({"autopilot": "all"})).await;
     let long = "x".repeat(257);
     let orders: [(&str, &[(&str, &str)]); 14] = [
         ("run", &[("format", "xml"), ("duty", "heal")]),
         ("set", &[("duty", "heel"), ("mode", "on")]),
         ("set", &[("mode", "yes"), ("duty", "heal")]),
-        ("set", &[("wait", "59s"), ("duty", "heal"), ("mode", "on")]),
+        ("set", &[("wait", "59s"), ("duty", "balance"), ("mode", "on")]),
         ("set", &[("wait", "8d")]),
         ("set", &[("nodeCopies", "0")]),
         ("set", &[("diskCopies", "65")]),
@@ -193,7 +193,7 @@ async fn the_autopilot_of_an_import_advises_and_refuses_bad_orders() {
         assert!(said.contains(params[0].0), "{said}");
     }
     let status = bench.ask(&sent("/autopilot", &[("format", "json")])).await.json();
-    assert_eq!(status["data"]["Settings"]["Modes"]["heal"], "advise", "{status}");
+    assert_eq!(status["data"]["Settings"]["Modes"]["balance"], "advise", "{status}");
 
     bench.ask(&sent("/autopilot/hold", &[("reason", "a\x1b[2Jb")])).await;
     let shown = bench.ask(&sent("/autopilot", &[])).await.body;

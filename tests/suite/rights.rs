@@ -306,11 +306,12 @@ async fn the_warn_list_names_the_cure_and_a_browser_gets_no_role_by_its_address(
 async fn the_audit_record_has_no_reads_and_names_the_real_sender() {
     let bench = Bench::start(103, json!({})).await;
     assert_eq!(bench.ask(&sent("/admin/lcnode", &[("op", "info")], None)).await.json()["code"], 0);
+    data(&bench, "/protection/set", &[("mode", "off")], None).await;
     let claims = [("x-cfs-passed-on-by", "1"), ("x-forwarded-for", "10.9.9.9")];
     bench.ask_with(&sent("/cluster/freeze", &[("enable", "true")], None), &claims).await;
     let all = data(&bench, "/audit", &[], None).await;
-    assert_eq!(all.as_array().unwrap().len(), 1, "{all}");
-    assert!(all[0]["From"].as_str().unwrap().contains("127.0.0.1"), "{all}");
+    assert_eq!(all.as_array().unwrap().len(), 2, "{all}");
+    assert!(all[1]["From"].as_str().unwrap().contains("127.0.0.1"), "{all}");
     bench.running.stop().await;
 }
 

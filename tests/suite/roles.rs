@@ -2,6 +2,7 @@
 
 use cfs_master::api::guard::Principal;
 use cfs_master::master::rights::hash;
+use cfs_master::model::Protection;
 use cfs_master::model::Role::{self, *};
 use cfs_master::model::{Proof, Right};
 use cfs_master::plan::world::{World, choices::for_all};
@@ -22,6 +23,7 @@ fn a_caller_may_do_exactly_what_a_valid_grant_includes() {
         let (role, included) = choose.one(ROLES);
         let (proof, name) = choose.one([(Proof::Token, "ops"), (Proof::Address, "10.0.0.4/31")]);
         let mut world = World::new();
+        world.put(Protection { mode: "enforce".into(), ..Protection::default() });
         world.put(Right {
             proof,
             name: name.into(),

@@ -4,6 +4,7 @@
 use crate::nets;
 use axum::body::Body;
 use bytes::Bytes;
+use cfs_master::api::server::Privileged;
 use cfs_master::api::service::Service;
 use cfs_master::api::table;
 use cfs_master::config::Config;
@@ -92,7 +93,7 @@ impl Bench {
             }
             None => String::new(),
         };
-        let request = request.body(Body::from(body)).unwrap();
+        let request = request.extension(Privileged).body(Body::from(body)).unwrap();
         let peer = "127.0.0.1:40000".parse().unwrap();
         let answering =
             tokio::time::timeout(ANSWERED_WITHIN, self.service.answer(route, peer, request));

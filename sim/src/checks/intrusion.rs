@@ -1,7 +1,8 @@
-//! A5: where rights are enforced, who has none changes nothing.
+//! A5: a caller without a role changes nothing, and gets no key.
 
 use super::Violation;
 use cfs_master::model::Audited;
+use cfs_master::state::State;
 use serde_json::Value;
 
 /// The address of a client that no role was given to.
@@ -14,6 +15,17 @@ pub fn answered(target: &str, reply: &Value) -> Judged {
     super::ran("intrusion");
     match reply["code"] == 0 {
         true => Err(Violation::new("A5", format!("done for a caller without rights: {target}"))),
+        false => Ok(()),
+    }
+}
+
+/// Judges any response to the intruder.
+pub fn has_no_secret(target: &str, response: &str, state: &State) -> Judged {
+    let of_users = state.users.values().map(|it| &it.secret_key);
+    let of_volumes = state.volumes.values().map(|it| &it.oss_secret_key);
+    let mut all = of_users.chain(of_volumes).chain(state.protection.iter().map(|it| &it.key));
+    match all.any(|it| !it.is_empty() && response.contains(it)) {
+        true => Err(Violation::new("A5", format!("a key for a caller without rights: {target}"))),
         false => Ok(()),
     }
 }

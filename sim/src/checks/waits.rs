@@ -104,6 +104,8 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
         | Scrub
         | LeftoverInUse => Truth::Busy,
         NoTarget { .. } | Obstacle(self::Obstacle::NoTarget) => given(has_no_spare()),
+        // Elsewhere the volume gets new partitions.
+        OnlyWritable => unless(state.settings.disable_auto_allocate, 2 * 210),
         Paused => given(mv.is_some_and(|it| is_paused(it))),
         Upgrade => given(!state.verifies()),
         OnlyVersion { .. } => given(is_damaged),

@@ -122,6 +122,7 @@ fn a_copy_that_differs_is_taken_back_and_made_again() {
 #[test]
 fn an_extent_that_the_old_replicas_disagree_on_is_compared_even_without_overwrites() {
     on_partition(AGED, |it| async move {
+        it.stop_healing().await;
         let stale = it.hosts().await.remove(0);
         it.cluster.fleet().damage(&stale, it.id, 1_025, Damage::Stale(4_096));
         it.ask(&format!("/dataPartition/decommission?id={}&addr={stale}", it.id)).await;
@@ -243,6 +244,7 @@ fn appends_wait_while_an_abandoned_replica_is_on_a_recent_host() {
 fn a_copy_whose_disk_breaks_is_abandoned_at_once() {
     for phase in [Phase::Priming, Phase::Repairing, Phase::Verifying] {
         on_partition(AGED, move |it| async move {
+            it.stop_healing().await;
             let before = it.hosts().await;
             it.decommission("").await;
             let new = it.until(phase, false).await.to.addr;

@@ -1,6 +1,7 @@
 //! Directed tests in the simulated world. They are one program, since each further one takes long to build.
 #![cfg(madsim)]
 
+mod access;
 mod autopilot;
 mod contract;
 mod data_moves;
@@ -26,6 +27,7 @@ mod restores;
 mod scrub;
 mod slow_nodes;
 mod small_worlds;
+mod stops;
 mod support;
 mod takeovers;
 mod tombstones;

@@ -76,7 +76,10 @@ fn the_oldest_nodes_may_stop_and_their_damage_is_named_but_not_condemned() {
     on_partition(AGED, |it| async move {
         run(&it, &it.cluster.fleet().addrs(), V3_3_2).await;
         let bad = it.hosts().await.remove(2);
-        assert_eq!(it.ask(&format!("/okToStop?addr={bad}&format=json")).await["Ok"], true);
+        assert_eq!(
+            it.ask(&format!("/okToStop?keepWritable=false&addr={bad}&format=json")).await["Ok"],
+            true
+        );
         it.cluster.fleet().damage(&bad, it.id, 1_025, Damage::Rot(5_000));
         assert_eq!(
             found(&scrub(&it, "&deep=true").await),

@@ -68,6 +68,7 @@ fn a_pair_is_healed_only_if_the_survivor_has_had_as_much() {
 #[test]
 fn an_operator_can_recover_a_pair_whose_larger_replica_is_on_a_broken_disk() {
     on_partition(AGED, |it| async move {
+        it.stop_healing().await;
         let (fleet, hosts) = (it.cluster.fleet(), lower(&it, 2).await);
         let recover = format!("/recover?addr={}&yes=true&format=json", hosts[0]);
         fleet.bad_disk(&hosts[0], &fleet.held(&hosts[0])[&it.id]);

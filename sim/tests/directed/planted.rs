@@ -65,6 +65,14 @@ const CASES: &[(&str, &str, &str)] = &[
     ("restored hosts are shown", "no_mount_is_sent", "former host"),
     ("a restored version list is complete", "newer_snapshots", "deletes snapshot"),
     ("only the configuration enables snapshots", "newer_snapshots", "older versions"),
+    ("every caller is local", "a_stranger", "is served"),
+    ("any caller may become a node", "a_new_node", "it has joined"),
+    ("programs are not learned", "an_upgraded_cluster_keeps", "cut off"),
+    ("a path opens the volume", "a_permission", "wrong callers"),
+    ("an owner lifts limits", "an_owner", "lifts it"),
+    ("an old client may mount", "a_client", "it has mounted"),
+    ("an approved stop reserves nothing", "two_hosts", "both or neither"),
+    ("the only writable partition moves", "the_only", "it has moved"),
 ];
 
 #[test]

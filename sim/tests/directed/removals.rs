@@ -28,6 +28,7 @@ fn the_backup_of_a_moved_replica_is_listed_and_deleted_after_ten_minutes() {
 #[test]
 fn only_force_removes_the_last_right_replica_and_the_damage_stays_known() {
     on_partition(AGED, |it| async move {
+        it.stop_healing().await;
         let hosts = it.hosts().await;
         it.cluster.fleet().damage(&hosts[0], it.id, 1, Damage::Rot(1));
         it.cluster.fleet().damage(&hosts[1], it.id, 1, Damage::Rot(2));
@@ -62,6 +63,7 @@ fn recover_adds_no_replica_to_a_partition_that_has_become_complete() {
 fn a_replica_gets_a_backup_if_all_others_have_a_hole_in_one_of_its_pages() {
     for with_hole in [2, 3] {
         on_partition(AGED, move |it| async move {
+            it.stop_healing().await;
             let (fleet, hosts) = (it.cluster.fleet(), it.hosts().await);
             assert!(fleet.delete_small_file(it.id, &hosts[..with_hole]));
             it.pass(70).await;
@@ -97,7 +99,8 @@ fn a_stop_that_waits_for_a_damaged_replica_names_the_repair() {
         it.cluster.fleet().damage(&hosts[0], it.id, 1_025, Damage::Rot(1));
         scrub(&it, "&deep=true").await;
         for (host, waits) in [(&hosts[0], false), (&hosts[1], true)] {
-            let view = it.ask(&format!("/okToStop?addr={host}&format=json")).await;
+            let view =
+                it.ask(&format!("/okToStop?keepWritable=false&addr={host}&format=json")).await;
             assert_eq!(view["Blocked"][0]["Damaged"] == true, waits, "{view}");
         }
     });

@@ -35,6 +35,7 @@ pub fn found(status: &Value) -> Value {
 #[test]
 fn a_flipped_byte_is_named_its_replica_stops_leading_and_is_replaced() {
     on_partition(AGED, |it| async move {
+        it.stop_healing().await;
         let bad = it.hosts().await[0].clone();
         it.ask(&format!("/dataPartition/changeleader?id={}&addr={bad}", it.id)).await;
         it.cluster.fleet().damage(&bad, it.id, 1_025, Damage::Rot(5_000));
@@ -177,6 +178,7 @@ fn a_run_keeps_its_limit_its_position_and_its_findings_under_the_next_leader() {
 fn the_findings_are_the_same_whatever_the_verifiers_do() {
     for mood in Mood::ALL {
         on_partition(AGED, move |it| async move {
+            it.stop_healing().await;
             *it.cluster.verifier_mood() = Some(mood);
             it.ask("/verifier/set?port=17350").await;
             it.cluster.world().sleep(SEC * 45).await;
@@ -256,6 +258,7 @@ fn rot_on_all_replicas_is_known_until_it_is_overwritten() {
 #[test]
 fn damage_beyond_the_listed_findings_keeps_its_replica_condemned() {
     on_partition(AGED, |it| async move {
+        it.stop_healing().await;
         cfs_master::limits::chosen::set(vec!["findings_listed".to_owned()]);
         while it.write(Write::Append).await {}
         let (fleet, hosts) = (it.cluster.fleet(), it.hosts().await);

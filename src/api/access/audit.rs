@@ -2,7 +2,7 @@
 
 use crate::api::request::Ctx;
 use crate::api::{graphql, guard, scrutiny};
-use crate::master::caller::{Caller, Request};
+use crate::master::caller::{Caller, Request, Standing};
 use crate::model::Role;
 use crate::observe::AUDIT;
 use crate::state::State;
@@ -27,7 +27,13 @@ pub fn caller(ctx: &Ctx, state: &State, allowed: &Result<Option<String>, ApiErro
     });
     let name = ticket.map_or_else(|| ctx.asker.name.clone(), |client| format!("ticket {client}"));
     let dry_run = scrutiny::is_dry_run(ctx).then(Default::default);
-    Caller { addr: ctx.from(), name, request, dry_run, ..Caller::default() }
+    let standing = match &request {
+        Some(it) if ticket.is_none() && !ctx.gets(Role::ObjectNode, "") => {
+            if ctx.gets(Role::Owner, &it.volume) { Standing::Owner } else { Standing::Tolerated }
+        }
+        _ => Standing::Full,
+    };
+    Caller { addr: ctx.from(), name, standing, request, dry_run, ..Caller::default() }
 }
 
 /// A line of the audit file, in the form of v3.5.3.

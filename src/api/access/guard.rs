@@ -4,6 +4,7 @@
 //! to the leader vouches for what it has seen, with a key that only masters know.
 
 use crate::api::connection::browser::is_browser;
+use crate::api::connection::server::Privileged;
 use crate::api::proxy;
 use crate::api::request::Ctx;
 use crate::api::route::Route;
@@ -11,7 +12,7 @@ use crate::env::{Mono, Names};
 use crate::limits;
 use crate::master::caller;
 use crate::master::rights::{hash, relays_browsers};
-use crate::model::protection::{contains, least_role};
+use crate::model::protection::{PROGRAM_ADDRESSES_MAX, Program, contains, least_role};
 use crate::model::{Mode, Proof, Right, Role};
 use crate::mutants::mutant;
 use crate::state::State;
@@ -25,17 +26,23 @@ use http::request::Parts;
 use http::{HeaderName, HeaderValue};
 use parking_lot::Mutex;
 use sha2::Sha256;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Callers whose requests without the right to them are counted apart.
 pub const UNENTITLED_CALLERS_MAX: usize = 1_000;
+
+/// An object node polls every five minutes. One request, or a scan, does not last this long.
+const POLLS_FOR: Duration = Duration::from_secs(240);
 
 /// What a master has seen of the caller: address, certificate names, and the proof of it.
 pub const VOUCHED: HeaderName = HeaderName::from_static("x-cfs-vouched");
 /// In place of an address, for requests of the masters themselves.
 pub const A_MASTER: &str = "master";
+/// Among the vouched names, for a privileged caller. Release 1.0.0 takes it for a certificate without a role.
+const PRIVILEGED: &str = "privileged caller";
 /// Neither an address nor a name in a certificate has it.
 const BETWEEN: &str = "\t";
 /// No volume has a longer name.
@@ -57,6 +64,8 @@ pub struct Principal {
     pub has_void_token: bool,
     /// Any web page can make a browser send requests, with its address and its certificate.
     pub is_browser: bool,
+    /// It runs on a master's machine as root or as the master's user, and shows no credential.
+    is_local_admin: bool,
     /// Granted to its token and its certificates.
     rights: Vec<Arc<Right>>,
     /// Time of the request, unix seconds.
@@ -70,6 +79,7 @@ pub type Asker = Principal;
 struct Seen {
     addr: String,
     certified: Vec<String>,
+    is_privileged: bool,
     is_vouched: bool,
 }
 
@@ -80,8 +90,12 @@ impl Seen {
         let vouched = vouched.filter(|_| !mutant!("the leader takes a follower for the caller"));
         // Before there is a key, rights are not asked for, and the word of a master has no proof.
         let passed_on_for = || key.is_none().then(|| proxy::passed_on_for(&head.headers))?;
+        // A proxy's user says nothing about its callers.
+        let is_relayed =
+            ["forwarded", "via", "x-forwarded-for"].iter().any(|it| head.headers.contains_key(*it));
         vouched.unwrap_or_else(|| Self {
             is_vouched,
+            is_privileged: head.extensions.get::<Privileged>().is_some() && !is_relayed,
             addr: passed_on_for().unwrap_or_else(|| peer.ip()).to_string(),
             certified: head
                 .extensions
@@ -92,7 +106,9 @@ impl Seen {
     }
 
     fn text(&self) -> String {
-        [std::slice::from_ref(&self.addr), &self.certified].concat().join(BETWEEN)
+        let names = self.certified.iter().map(String::as_str).filter(|it| *it != PRIVILEGED);
+        let all = [self.addr.as_str()].into_iter().chain(names);
+        Vec::from_iter(all.chain(self.is_privileged.then_some(PRIVILEGED))).join(BETWEEN)
     }
 }
 
@@ -127,7 +143,21 @@ fn vouched(head: &Parts, key: Option<&str>) -> Option<Seen> {
     let (proof, seen) = said.split_once(BETWEEN)?;
     mac(key?, target(head), seen).verify_slice(&STANDARD.decode(proof).ok()?).ok()?;
     let mut parts = seen.split(BETWEEN).map(str::to_owned);
-    Some(Seen { addr: parts.next()?, certified: parts.collect(), is_vouched: true })
+    let (addr, certified) = (parts.next()?, Vec::from_iter(parts));
+    let is_privileged = certified.iter().any(|it| it == PRIVILEGED);
+    Some(Seen { addr, certified, is_privileged, is_vouched: true })
+}
+
+/// The name and the secret of a token. CubeFS programs send `NAME:SECRET@` of a master's address as `Basic`.
+fn token_of(authorization: &HeaderValue) -> Option<(String, String)> {
+    let (scheme, text) = std::str::from_utf8(authorization.as_bytes()).ok()?.split_once(' ')?;
+    let text = text.trim().trim_start_matches('\u{feff}');
+    let split = |text: &str, at| text.split_once(at).map(|(a, b)| (a.to_owned(), b.to_owned()));
+    match scheme.to_ascii_lowercase().as_str() {
+        "bearer" => split(text, '.'),
+        "basic" => split(std::str::from_utf8(&STANDARD.decode(text).ok()?).ok()?, ':'),
+        _ => None,
+    }
 }
 
 impl Principal {
@@ -138,21 +168,29 @@ impl Principal {
             let right = state.rights.get(&(proof, name.to_owned()))?;
             right.is_valid(now).then(|| right.clone())
         };
-        let token = head.headers.get(AUTHORIZATION).and_then(|value| {
-            let (scheme, token) = std::str::from_utf8(value.as_bytes()).ok()?.split_once(' ')?;
-            let token = token.trim().trim_start_matches('\u{feff}');
-            let (name, secret) =
-                token.split_once('.').filter(|_| scheme.eq_ignore_ascii_case("bearer"))?;
-            find(Proof::Token, name).filter(|right| right.hash == hash(secret))
-        });
+        let token =
+            head.headers.get(AUTHORIZATION).and_then(token_of).and_then(|(name, secret)| {
+                find(Proof::Token, &name).filter(|right| right.hash == hash(&secret))
+            });
         let has_void_token = token.is_none() && head.headers.contains_key(AUTHORIZATION);
         let certificates = seen.certified.iter().filter_map(|name| find(Proof::Certificate, name));
         let rights: Vec<Arc<Right>> = token.into_iter().chain(certificates).collect();
         let name = rights.first().map(|right| format!("{} {}", right.proof.text(), right.name));
+        let is_local_admin = seen.is_privileged && rights.is_empty() && !has_void_token;
         let Seen { addr, is_vouched, .. } = seen;
         let relay = Some(peer.ip()).filter(|peer| !is_vouched && peer.to_string() != addr);
         let (name, is_browser) = (name.unwrap_or_default(), is_browser(&head.headers));
-        Self { addr, name, is_vouched, relay, has_void_token, is_browser, rights, at: now }
+        Self {
+            addr,
+            name,
+            is_vouched,
+            relay,
+            has_void_token,
+            is_browser,
+            is_local_admin,
+            rights,
+            at: now,
+        }
     }
 
     /// The roles granted to the caller's address.
@@ -180,14 +218,35 @@ impl Principal {
         if self.is_browser && needed > Role::Reader {
             return self.browser_rights(state).any(|it| it.allows(needed, volume));
         }
-        needed == Role::Anyone
+        self.default_role(state).covers(needed)
             || self.rights.iter().any(|right| right.allows(needed, volume))
             || self.local_rights(state).any(|right| right.allows(needed, volume))
             || (Role::Node.covers(needed) && self.is_of_the_cluster(state))
     }
 
+    /// What it may do without a grant.
+    fn default_role(&self, state: &State) -> Role {
+        match state.access_mode().has_default_roles() {
+            false => Role::Anyone,
+            true if self.is_local_admin || mutant!("every caller is local") => Role::Admin,
+            true => Role::Reader,
+        }
+    }
+
+    /// Exactly this role was granted to it.
+    pub fn has_role(&self, state: &State, role: Role) -> bool {
+        self.rights.iter().chain(self.local_rights(state)).any(|it| it.role() == role)
+    }
+
+    /// The cluster has learned that this program runs at the caller's address.
+    pub fn is_known_as(&self, state: &State, program: Program) -> bool {
+        let record = state.protection.as_ref().filter(|it| it.mode().has_default_roles());
+        let known = record.and_then(|it| it.programs.get(&self.addr));
+        !self.is_browser && known.is_some_and(|it| it.contains(&program))
+    }
+
     /// Whether the request comes from the machine that has this `ip:port`.
-    fn is_at(&self, addr: &str) -> bool {
+    pub fn is_at(&self, addr: &str) -> bool {
         addr.rsplit_once(':').is_some_and(|(ip, _)| ip == self.addr)
     }
 
@@ -213,7 +272,11 @@ impl Principal {
             let granted: Vec<String> = self.browser_rights(state).map(right).collect();
             return if granted.is_empty() { reader.into_iter().collect() } else { granted };
         }
-        all.map(right).chain(node).collect()
+        let default = Some(self.default_role(state)).filter(|it| *it != Role::Anyone);
+        let mut roles = Vec::from_iter(all.map(right).chain(node));
+        let adds = |it: &Role| *it == Role::Admin || roles.is_empty();
+        roles.extend(default.filter(adds).map(|it| it.text().to_owned()));
+        roles
     }
 
     /// The command that gives it the least role for all these needs.
@@ -242,6 +305,11 @@ impl Principal {
         format!("cfs-master ctl {whom} --role {}{volume}", role.text())
     }
 
+    /// Its credential, or else its address.
+    pub fn identity(&self) -> &str {
+        if self.name.is_empty() { &self.addr } else { &self.name }
+    }
+
     /// The caller's credential and address.
     pub fn text(&self) -> String {
         caller::text(&self.name, &self.addr)
@@ -254,6 +322,10 @@ pub struct Guard {
     unentitled: Mutex<BTreeMap<(&'static str, String), Unentitled>>,
     /// Storage nodes that report from another address than their own, who reported for them, and when.
     reporters: Mutex<BTreeMap<String, (Arc<Principal>, Mono)>>,
+    /// Storage nodes that have reported from their own address.
+    self_reporting: Mutex<BTreeSet<String>>,
+    /// When each address first polled as an object node does.
+    first_polls: Mutex<BTreeMap<String, Mono>>,
 }
 
 struct Unentitled {
@@ -302,15 +374,24 @@ impl Guard {
         let seen = all.get_mut(&key).expect("just inserted");
         if seen.count == 0 || now.since(seen.logged) >= limits::COMPLAINT_INTERVAL {
             seen.logged = now;
-            match mode {
-                Mode::Enforce => tracing::warn!("request refused: {why}"),
-                _ => tracing::warn!(
+            match mode.refuses() {
+                true => tracing::warn!("request refused: {why}"),
+                false => tracing::warn!(
                     "request would be refused if access control were enforced: {why}"
                 ),
             }
         }
         seen.count += 1;
-        errors::NO_PERMISSION.more(why)
+        // A powerful role should not go to everything at an address.
+        let cure = match needed >= Role::Operator {
+            true => format!("cfs-master ctl token create NAME --role {}", needed.text()),
+            false => ctx.asker.cure(&ctx.master.state(), vec![seen.needed.clone()]),
+        };
+        let who = match mode {
+            Mode::Enforce => "an admin can run",
+            _ => "be root on a master's machine, or have root run there",
+        };
+        errors::NO_PERMISSION.more(format!("{why}. To get access, {who}: {cure}"))
     }
 
     /// A storage node has reported.
@@ -324,13 +405,29 @@ impl Guard {
         } else {
             reporters.remove(node);
         }
+        if is_registered && ctx.asker.is_at(node) && !self.reports_by_itself(node) {
+            self.self_reporting.lock().insert(node.to_owned());
+        }
+    }
+
+    pub fn reports_by_itself(&self, node: &str) -> bool {
+        self.self_reporting.lock().contains(node)
+    }
+
+    /// Notes a poll. True if the address has polled before, as long ago as a running object node would.
+    pub fn polls_regularly(&self, addr: &str, now: Mono) -> bool {
+        let mut all = self.first_polls.lock();
+        let has_room = all.len() < PROGRAM_ADDRESSES_MAX || all.contains_key(addr);
+        has_room && now.since(*all.entry(addr.to_owned()).or_insert(now)) >= POLLS_FOR
     }
 
     /// Storage nodes that have no right to report in this state, and from where they do.
     pub fn would_silence(&self, state: &State, now: Mono) -> Vec<String> {
         let mut reporters = self.reporters.lock();
         reporters.retain(|_, (_, at)| now.since(*at) < limits::COMPLAINT_INTERVAL);
-        let refused = reporters.iter().filter(|(_, (asker, _))| !asker.may(state, Role::Node, ""));
+        let may_report =
+            |it: &Principal| it.may(state, Role::Node, "") || it.is_known_as(state, Program::Node);
+        let refused = reporters.iter().filter(|(_, (asker, _))| !may_report(asker));
         refused.map(|(node, (asker, _))| format!("{node} from {}", asker.addr)).collect()
     }
 
@@ -388,7 +485,7 @@ mod tests {
         let mut state = State::new();
         let base = state.clone();
         let mut txn = Txn::new(&base);
-        txn.put(Protection { key: KEY.into(), ..Protection::default() });
+        txn.put(Protection { key: KEY.into(), mode: "enforce".into(), ..Protection::default() });
         rights.into_iter().for_each(|right| txn.put(right));
         state.apply(Index(1), &txn.finish("test", 0));
         state
@@ -419,6 +516,7 @@ mod tests {
         let anna = asker("Bearer anna.secret", 99);
         assert!(anna.may(&state, Role::Admin, "") && !anna.has_void_token);
         assert_eq!(anna.text(), "token anna from 10.0.0.5");
+        assert_eq!(asker("Basic YW5uYTpzZWNyZXQ=", 99).text(), anna.text());
         for (said, now) in [
             ("Bearer anna.secret", 100),
             ("Bearer anna.other", 99),

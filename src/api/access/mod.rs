@@ -3,3 +3,4 @@
 pub(super) mod audit;
 pub mod auth;
 pub mod guard;
+pub mod programs;

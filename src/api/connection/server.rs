@@ -122,6 +122,10 @@ impl Server {
 #[derive(Clone, Copy)]
 pub(crate) struct Peer(pub(crate) SocketAddr);
 
+/// The caller runs on this machine, as root or as the master's user. It could read the store anyway.
+#[derive(Clone, Copy)]
+pub struct Privileged;
+
 /// The route table as a router.
 fn router(service: Arc<Service>) -> Router {
     let mut router = Router::new();
@@ -214,7 +218,7 @@ impl Acceptor {
         async move {
             let expected = Expected::default();
             expected.set(Some(env.now() + limits::HTTP_TIMEOUT));
-            let certified = stream.certified();
+            let (certified, is_privileged) = (stream.certified(), stream.is_privileged());
             let presence = Presence::of(stream);
             let io = HyperIo::server(
                 Box::new(presence.clone()),
@@ -231,6 +235,9 @@ impl Acceptor {
                 request.extensions_mut().insert(presence.watch());
                 if let Some(names) = &certified {
                     request.extensions_mut().insert(names.clone());
+                }
+                if is_privileged {
+                    request.extensions_mut().insert(Privileged);
                 }
                 async move {
                     let response = route(router, peer, request).await;

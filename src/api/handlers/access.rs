@@ -160,7 +160,6 @@ pub async fn uid(ctx: Ctx) -> Result<Reply, ApiError> {
                 let mut limits = space.limits.into_vec();
                 let known = limits.iter().position(|l| l.uid == uid);
                 match (op, known) {
-                    (1, Some(at)) if limits[at].enabled => return Ok(()),
                     (1, Some(at)) => {
                         limits[at] = UidLimit { limit_size, enabled: true, ..limits[at].clone() }
                     }

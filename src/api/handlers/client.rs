@@ -6,11 +6,13 @@ use crate::api::cache::cached;
 use crate::api::follower_views::{self, CHANGED, with_age};
 use crate::api::forwarding::deltas::Deltas;
 use crate::api::params::{Params, parse};
+use crate::api::programs;
 use crate::api::reply::{ACCEPT_ENCODING, Reply};
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master::mounts;
-use crate::model::VolumeType;
+use crate::model::{Volume, VolumeType};
+use crate::mutants::mutant;
 use crate::plan::local_clients::{self, LastSeen};
 use crate::view::volume::VolStatInfo;
 use crate::wire::reply::{ApiError, errors};
@@ -84,7 +86,11 @@ pub async fn vol(ctx: Ctx) -> Result<Reply, ApiError> {
         return Err(volume::wrong_key(name, auth_key));
     }
     let (reply, partitions) = ctx.master.volume_views(name)?;
-    let reply = if ctx.gets(Owner, name) { &reply.whole } else { reply.redacted() };
+    // An object node accepts a volume's own keys. A plain mount sends an authKey, and needs none.
+    let is_object_node =
+        || skip && programs::passes_for(&ctx, &ctx.master.state(), Program::ObjectNode);
+    let reply =
+        if ctx.gets(Owner, name) || is_object_node() { &reply.whole } else { reply.redacted() };
     if record.authenticate && !skip {
         let key = ctx.master.config.service_key.bytes();
         return auth::volume_reply(&ctx.master.env, key, ctx.form(), name, &reply.plain)
@@ -132,6 +138,7 @@ pub async fn volume_stat(ctx: Ctx) -> Result<Reply, ApiError> {
     ctx.master.clients.saw(client_text(&ctx, &p, name), now);
     note_mount(&ctx, name, p.names("clientVer")).await;
     if is_mount(&ctx, &p) {
+        refuse_old_client(&ctx, &p, &record)?;
         mounts::note(&ctx.master, &record).await;
     }
     if record.vol_type == VolumeType::COLD && version != 1 {
@@ -144,10 +151,22 @@ pub async fn volume_stat(ctx: Ctx) -> Result<Reply, ApiError> {
     })
 }
 
+/// A client before v3.5.0 does not report the writes that nodes refuse it. Without this response it does not mount.
+fn refuse_old_client(ctx: &Ctx, p: &Params, volume: &Volume) -> Result<(), ApiError> {
+    let is_refused_by_nodes = volume.forbid_write_op_of_proto_ver0
+        || ctx.master.state().settings.forbid_write_op_of_proto_ver0;
+    match is_refused_by_nodes && !p.names("clientVer") && !mutant!("an old client may mount") {
+        true => {
+            Err(ApiError::param("this client is too old for the volume, and would lose writes")
+                .more("upgrade it to v3.5.0 or later, or set forbidWriteOpOfProtoVersion0=false"))
+        }
+        false => Ok(()),
+    }
+}
+
 /// The caller can keep files open. Nodes and tools name their role; old clients name none.
 fn is_mount(ctx: &Ctx, p: &Params) -> bool {
-    ctx.header("user-agent").starts_with("cubefs-sdk")
-        && !matches!(p.get("role"), "Server" | "cfs-cli" | "CLI" | "FSCK")
+    programs::is_from_sdk(ctx) && !matches!(p.get("role"), "Server" | "cfs-cli" | "CLI" | "FSCK")
 }
 
 /// Remembers the release of a client, and whether it runs beside a data node. Those from v3.5.0 on send `clientVer`.

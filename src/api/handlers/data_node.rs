@@ -85,6 +85,7 @@ pub const ROUTES: &[Route] = &[
         .limiter("adddatanode")
         .asked_at_start()
         .reads(REGISTRATION)
+        .registers(NewNode::Storage(crate::model::PartitionKind::Data))
         .to(&add),
     route("/dataNode/decommission", GET_POST, Leader, Change, Operator, "decommission a data node")
         .ticket(0xd0200, "master:decommissiondatannode")

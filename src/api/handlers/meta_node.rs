@@ -27,6 +27,7 @@ pub const ROUTES: &[Route] = &[
         .limiter("addmetanode")
         .asked_at_start()
         .reads(REGISTRATION)
+        .registers(NewNode::Storage(crate::model::PartitionKind::Meta))
         .to(&add),
     route("/metaNode/decommission", GET_POST, Leader, Change, Operator, "decommission a meta node")
         .ticket(0xc0200, "master:decommissionmetanode")

@@ -6,10 +6,11 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::ids::Index;
 use crate::master::rights::{self, Grant};
-use crate::model::{GroupVersion, Key, Mode, Proof, Right, Role};
+use crate::master::stages;
+use crate::model::{Key, Mode, Proof, Protection, Right, Role};
 use crate::state::{State, Txn};
 use crate::view::protection::{
-    AskerView, AuditView, LackingView, ProtectionView, RightView, UnentitledView,
+    AskerView, AuditView, LackingView, ProtectionView, RightView, UnentitledView, stage_text,
 };
 use crate::wire::reply::{ApiError, quoted};
 use serde::Serialize;
@@ -34,7 +35,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Admin,
-        "set the access control mode: off, warn or enforce",
+        "set the access control mode: off, warn, learn, standard or enforce",
     )
     .reads(&[must("mode", Text), may("force", Bool), FORMAT])
     .own_ticket("master:protectionset")
@@ -117,7 +118,9 @@ pub async fn protection(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     let unentitled = ctx.service.guard.all().into_iter();
     let view = ProtectionView {
-        mode: state.protection.as_ref().map_or(Mode::Off, |it| it.mode()).text(),
+        mode: state.access_mode().text(),
+        stage: stage_text(&state, ctx.master.env.wall().secs()),
+        programs: state.protection.as_ref().map(|it| it.programs.clone()).unwrap_or_default(),
         off_here: ctx.master.config.protection_off,
         unentitled: unentitled
             .map(|(route, caller, count)| UnentitledView { route, caller, count })
@@ -125,6 +128,14 @@ pub async fn protection(ctx: Ctx) -> Result<Reply, ApiError> {
         lacking: ctx.service.guard.lacking(&state, ctx.master.env.now()),
     };
     ctx.answer(&view, view.text())
+}
+
+/// The state after a change that is not committed.
+fn with(state: &State, change: impl FnOnce(&mut Txn<'_>)) -> State {
+    let (mut txn, mut after) = (Txn::new(state), state.clone());
+    change(&mut txn);
+    after.apply(Index(state.applied.0 + 1), &txn.finish("", 0));
+    after
 }
 
 /// Storage nodes that a refusal names.
@@ -152,24 +163,26 @@ pub async fn protect(ctx: Ctx) -> Result<Reply, ApiError> {
     let mode = Mode::parse(text)
         .ok_or_else(|| one_of("mode", text, Mode::ALL.iter().map(|mode| mode.text())))?;
     let (state, force) = (ctx.master.state(), p.bool_val_or("force", false)?);
-    if mode == Mode::Enforce && !ctx.asker.may(&state, Admin, "") {
+    let after = with(&state, |txn| {
+        let mut record = Protection::clone(&state.protection.clone().unwrap_or_default());
+        stages::set_mode(&mut record, mode, 0);
+        txn.put(record);
+    });
+    if mode == Mode::Enforce && !ctx.asker.may(&after, Admin, "") {
         return Err(ApiError::param(
             "you do not have the admin role and could not undo this change",
         )
         .more("retry with a token that has the admin role"));
     }
-    if mode == Mode::Enforce && !force {
-        silences_no_node(&ctx, &state)?;
+    if mode >= Mode::Standard && !force {
+        silences_no_node(&ctx, &after)?;
     }
     rights::protect(&ctx.master, ctx.route.path, mode).await?;
     let mut said = format!("access control mode is now {}", mode.text());
-    let lacking = ctx.service.guard.lacking(&state, ctx.master.env.now());
-    if mode == Mode::Enforce && !lacking.is_empty() {
+    let lacking = ctx.service.guard.lacking(&after, ctx.master.env.now());
+    if mode.refuses() && !lacking.is_empty() {
         said += "\nwarning: these callers are now denied access:\n";
         said += lacking.iter().map(LackingView::lines).collect::<String>().trim_end();
-    }
-    if mode == Mode::Enforce && state.group_version() < GroupVersion::PROVEN_MASTERS {
-        said += "\nwarning: the raft port remains unauthenticated until every master is upgraded: see cfs-master ctl health";
     }
     ctx.answer(&said, format!("{said}\n"))
 }
@@ -241,10 +254,11 @@ pub async fn revoke(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (proof, name) = shown(&p)?;
     let (state, force) = (ctx.master.state(), p.bool_val_or("force", false)?);
-    if proof == Proof::Address && !force && ctx.service.mode(&state) == Mode::Enforce {
-        let (mut txn, mut after) = (Txn::new(&state), State::clone(&state));
-        txn.delete::<Right>(&Key::Right(proof, name.to_owned()).to_string());
-        after.apply(Index(state.applied.0 + 1), &txn.finish("", 0));
+    if proof == Proof::Address && !force && ctx.service.mode(&state).refuses() {
+        let after = with(&state, |txn| {
+            rights::forget_programs(txn, name);
+            txn.delete::<Right>(&Key::Right(proof, name.to_owned()).to_string());
+        });
         silences_no_node(&ctx, &after)?;
     }
     rights::revoke(&ctx.master, ctx.route.path, proof, name).await?;

@@ -1,5 +1,6 @@
 //! Answers of nodes to asynchronous tasks, heartbeats above all.
 
+use crate::api::programs;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -31,6 +32,7 @@ pub const ROUTES: &[Route] = &[
     )
     .limiter("getdatanodetaskresponse")
     .body("AdminTask", heartbeat!("10.0.0.21:17310"))
+    .called_by(&[Program::Node])
     .to(&take),
     open(
         "/metaNode/response",
@@ -42,6 +44,7 @@ pub const ROUTES: &[Route] = &[
     )
     .limiter("getmetanodetaskresponse")
     .body("AdminTask", heartbeat!("10.0.0.11:17210"))
+    .called_by(&[Program::Node])
     .to(&take),
     open(
         "/lcNode/response",
@@ -52,6 +55,7 @@ pub const ROUTES: &[Route] = &[
         "receive task responses from lifecycle nodes",
     )
     .body("AdminTask", heartbeat!("10.0.0.31:17510"))
+    .called_by(&[Program::Node])
     .to(&take),
     open(
         "/flashNode/response",
@@ -62,6 +66,7 @@ pub const ROUTES: &[Route] = &[
         "receive task responses from flash nodes",
     )
     .body("AdminTask", heartbeat!("10.0.0.41:17510"))
+    .called_by(&[Program::Node])
     .to(&take),
 ];
 
@@ -69,12 +74,13 @@ pub const ROUTES: &[Route] = &[
 pub async fn take(ctx: Ctx) -> Result<Reply, ApiError> {
     let body = ctx.unread_body();
     let (task, repeats) = heartbeat::read(&ctx.master, body).map_err(|e| refusal(body, &e))?;
-    ctx.service.guard.hear(&ctx, &task.operator_addr);
     let (state, addr) = (ctx.master.state(), task.operator_addr.as_str());
     let is_registered = state.data_node_by_addr(addr).is_some()
         || state.meta_node_by_addr(addr).is_some()
         || state.flash_node_by_addr(addr).is_some()
         || state.lc_nodes.contains_key(addr);
+    programs::check_reporter(&ctx, addr, is_registered).await?;
+    ctx.service.guard.hear(&ctx, addr);
     if is_registered {
         ctx.master.node_releases.hear(addr, ctx.header("user-agent"), ctx.master.env.wall().secs());
     }

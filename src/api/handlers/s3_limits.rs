@@ -1,10 +1,12 @@
 //! Routes of the request limits of object gateways.
 
+use crate::api::programs;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::go;
 use crate::go::json::Object;
+use crate::master::users::policy::is_s3_action;
 use crate::model::{Key, S3Limit, S3Nodes};
 use crate::wire::reply::ApiError;
 use serde::Serialize;
@@ -28,6 +30,8 @@ pub const ROUTES: &[Route] = &[
 /// APIs of the gateways that are not limited.
 const UNLIMITED: [&str; 5] =
     ["putobject", "copyobject", "uploadpart", "uploadpartcopy", "postobject"];
+/// Object nodes limit those together, under this name.
+const ALL_UPLOADS: &str = "put";
 const EVERYONE: &str = "default";
 
 /// Body of `/s3/qos/set` and `/s3/qos/delete`.
@@ -65,6 +69,12 @@ fn request(body: &[u8]) -> Result<Request, ApiError> {
 /// `/s3/qos/set`: a limit, the number of gateways, or both; 0 changes nothing.
 pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let request = request(&ctx.body)?;
+    let S3Limit { api, user, limit, .. } = &request.limit;
+    if *limit != 0 && (user.contains('#') || (api != ALL_UPLOADS && !is_s3_action(api))) {
+        return Err(ApiError::param("s3 qos param err").more(
+            "the limit could have no effect: api must be put or an S3 action, and uid a user",
+        ));
+    }
     ctx.master
         .commit(ctx.route.path, |_, txn| {
             if request.limit.limit != 0 {
@@ -110,8 +120,11 @@ struct OfApi<'a> {
 
 /// `/s3/qos/get`: all limits, except those of users with a `#` in their names, as in v3.5.3.
 pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
+    programs::note_object_node(&ctx).await;
     let state = ctx.master.state();
-    let nodes = state.s3_nodes.as_ref().map_or(0, |nodes| nodes.count);
+    // Object nodes divide each limit by this, and ignore all limits if it is 0.
+    let at_least = u64::from(!state.s3_limits.is_empty());
+    let nodes = state.s3_nodes.as_ref().map_or(at_least, |nodes| nodes.count);
     let mut limits = Limits { user_limit_conf: BTreeMap::new(), nodes };
     for limit in state.s3_limits.values().filter(|limit| !limit.user.contains('#')) {
         let of_api = limits.user_limit_conf.entry(&limit.api).or_default();

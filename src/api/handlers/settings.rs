@@ -322,6 +322,7 @@ pub const ROUTES: &[Route] = &[
         may("followerReadLeaseTime", U64),
         may("decommissionFirstHostDiskParallelLimit", U64),
         may("forbidWriteOpOfProtoVersion0", Bool),
+        may("csiCapacityOff", Bool),
         may("flashReadFlowLimit", I64),
         may("flashWriteFlowLimit", I64),
         may("flashKeyFlowLimit", I64),

@@ -1,5 +1,6 @@
 //! Routes of users, their keys and their permissions.
 
+use crate::api::programs;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -71,6 +72,7 @@ pub const ROUTES: &[Route] = &[
     .reads(&[must("name", Text)])
     .to(&delete_volume_policy),
     open("/user/akInfo", GET, Leader, Read, Node, "get a user by access key")
+        .called_by(&[Program::Mount, Program::ObjectNode])
         .limiter("usergetakinfo")
         .reads(&[must("ak", Text)])
         .to(&of_access_key),
@@ -159,7 +161,8 @@ pub async fn of_access_key(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     let record = state.access_keys.get(key).ok_or(errors::ACCESS_KEY_NOT_EXISTS)?;
     let user = state.users.get(&record.user_id).ok_or(errors::USER_NOT_EXISTS)?;
-    Ok(Reply::ok(&**user))
+    let is_object_node = programs::may_be_object_node(&ctx, &state);
+    Ok(Reply::ok(&master::users::for_program(&state, user, is_object_node)))
 }
 
 /// `/user/info`.

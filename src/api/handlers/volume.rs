@@ -13,6 +13,7 @@ pub(super) use update::{is_auth_key, wrong_key};
 use super::look;
 use crate::api::cache::cached;
 use crate::api::params::Params;
+use crate::api::programs;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -20,6 +21,7 @@ use crate::features::hooks;
 use crate::model::{PartitionKind, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::storage_class::{available, class_name, class_names, scope};
+use crate::plan::writes::note_reopening;
 use crate::plan::{data_partition, meta_partition, volume, zone_check};
 use crate::view::tx_mask;
 use crate::view::volume::{SimpleVolView, VolInfo};
@@ -89,6 +91,7 @@ pub const ROUTES: &[Route] = &[
         .reads(TRANSACTIONS)
         .reads(shared::ATTRIBUTES)
         .dry_runs()
+        .called_by(&[Program::ObjectNode, Program::Csi])
         .to(&create),
     open("/admin/getVol", GET, Leader, Read, Reader, "full attributes of a volume (simple view)")
         .limiter("admingetvol")
@@ -112,6 +115,7 @@ pub const ROUTES: &[Route] = &[
     ])
     .strict()
     .dry_runs()
+    .called_by(&[Program::ObjectNode, Program::Csi])
     .to(&delete),
     route("/vol/update", GET_POST, Leader, Change, Owner, "change volume attributes")
         .ticket(0x90300, "master:updatevol")
@@ -161,6 +165,7 @@ pub const ROUTES: &[Route] = &[
         .ticket(0x90500, "master:volexpand")
         .limiter("adminvolexpand")
         .reads(&[must("name", Text), must("authKey", Text), must("capacity", U32)])
+        .called_by(&[Program::Csi])
         .to(&expand),
     open("/vol/list", GET, Leader, Read, Reader, "list volumes by substring")
         .limiter("adminlistvols")
@@ -221,18 +226,19 @@ fn unknown(name: &str) -> ApiError {
 /// `/admin/createVol`.
 pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let new = create::new_volume(
+    let mut new = create::new_volume(
         &p,
         &ctx.master.moment().view(&ctx.master.live().reports),
         &ctx.master.config,
     )?;
+    if programs::is_creation_by_csi(&ctx) && !p.has("dpReadOnlyWhenVolFull") {
+        new.record.dp_read_only_when_vol_full = !ctx.master.state().settings.csi_capacity_off;
+    }
     let name = new.record.name.clone();
     let partitions = master::volume::create_volume(&ctx.master, new).await.map_err(|why| {
         // Only the SDK's object node needs this code. Scripts expect that of v3.5.3.
-        let agent = ctx.head.headers.get(http::header::USER_AGENT);
-        let is_sdk = agent.is_some_and(|it| it.as_bytes().starts_with(b"cubefs-sdk"));
         match why.code == errors::DUPLICATE_VOL.code
-            && !is_sdk
+            && !programs::is_from_sdk(&ctx)
             && !mutant!("a script gets the SDK's code for a name that is taken")
         {
             true => why.with_code(code::INTERNAL_ERROR),
@@ -297,7 +303,8 @@ async fn change(
             let zone = |volume: &Volume| {
                 zone_check::zone_name(&moment.view(&master.live().reports), volume)
             };
-            let changed = update::check(cluster, &present, wanted, &auth_key, used, zone)?;
+            let mut changed = update::check(cluster, &present, wanted, &auth_key, used, zone)?;
+            note_reopening(&moment.view(&master.live().reports), &present, &mut changed);
             if changed.capacity < present.capacity && !mutant!("an unreported partition is empty") {
                 volume::known_use(&moment.view(&master.live().reports), &present)?;
             }
@@ -402,10 +409,12 @@ async fn set(
     let is_old = mutant!("a setting is put into an old record");
     let old = is_old.then(|| named(ctx, name)).transpose()?;
     ctx.master
-        .commit(ctx.route.path, |_, txn| {
+        .commit(ctx.route.path, |state, txn| {
             let present = txn.volume_by_name(name).ok_or_else(|| unknown(name))?;
             let mut changed = (**old.as_ref().unwrap_or(&present)).clone();
             set(&mut changed)?;
+            let moment = ctx.master.moment_of(state);
+            note_reopening(&moment.view(&ctx.master.live().reports), &present, &mut changed);
             txn.put(changed);
             Ok(())
         })

@@ -11,7 +11,7 @@ use crate::limits;
 use crate::master::Master;
 use crate::master::caller::Caller;
 use crate::master::masters::masters;
-use crate::model::{Mode, Role};
+use crate::model::Role;
 use crate::wire::reply::{ApiError, inert};
 use crate::wire::verdict::Verdict;
 use bytes::Bytes;
@@ -161,7 +161,7 @@ impl Ctx {
     /// Whether the caller is authorized: it has this role, or access control is not enforced.
     pub fn gets(&self, needed: Role, volume: &str) -> bool {
         let state = self.master.state();
-        self.service.mode(&state) != Mode::Enforce || self.asker.may(&state, needed, volume)
+        !self.service.mode(&state).refuses() || self.asker.may(&state, needed, volume)
     }
 
     /// Names and values of what the request says, without its secrets.

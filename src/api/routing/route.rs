@@ -6,6 +6,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::table::routes;
 use crate::env::BoxFuture;
+use crate::model::PartitionKind;
 use crate::wire::reply::ApiError;
 use http::Method;
 use parking_lot::Mutex;
@@ -14,6 +15,7 @@ use std::fmt;
 use std::future::Future;
 
 pub use crate::model::Role;
+pub use crate::model::protection::Program;
 pub use Effect::{Change, Read, Report};
 pub use Role::{Admin, Anyone, Node, Operator, Owner, Reader};
 pub use Served::{Any, AnyWithCache, Leader, LeaderOrView};
@@ -37,6 +39,11 @@ pub struct Route {
     /// Who may ask, where rights are enforced.
     pub role: Role,
     pub unless: Option<Unless>,
+    /// The CubeFS programs that call it, and may do so without the role once they are known.
+    pub programs: &'static [Program],
+    pub registers: Option<NewNode>,
+    /// The node at `addr` may send `enable=false` without the role.
+    pub disables_node: bool,
     /// Some of its requests only read, or all do.
     pub may_only_read: bool,
     /// What the route does, in one line of the OpenAPI document.
@@ -103,6 +110,14 @@ pub enum Effect {
     Change,
     /// Tells this master something that is not replicated.
     Report,
+}
+
+/// The node that a route registers. A caller without the role needs an admission.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NewNode {
+    Storage(PartitionKind),
+    /// A lifecycle node or a flash node.
+    Helper,
 }
 
 /// The ticket that a route requires.
@@ -211,6 +226,9 @@ pub const fn route(
         effect,
         role,
         unless: None,
+        programs: &[],
+        registers: None,
+        disables_node: false,
         may_only_read: matches!(effect, Effect::Read),
         purpose,
         ticket: None,
@@ -278,6 +296,18 @@ impl Route {
         role: Role,
     ) -> Self {
         Self { unless: Some(Unless { param, values, role }), ..self }
+    }
+
+    pub const fn called_by(self, programs: &'static [Program]) -> Self {
+        Self { programs, ..self }
+    }
+
+    pub const fn disables_node(self) -> Self {
+        Self { disables_node: true, ..self }
+    }
+
+    pub const fn registers(self, node: NewNode) -> Self {
+        Self { registers: Some(node), ..self }
     }
 
     /// Some requests to this route only read. So the leader confirms its leadership first.

@@ -86,7 +86,7 @@ mod tests {
     fn a_route_that_reads_or_changes_is_confirmed_like_a_read() {
         let does_both = |route: &&Route| route.unless.is_some() || route.purpose == "GraphQL";
         let confirmed: Vec<_> = routes().filter(does_both).map(|it| it.may_only_read).collect();
-        assert_eq!(confirmed, [true; 4]);
+        assert_eq!(confirmed, [true; 5]);
     }
 
     #[test]

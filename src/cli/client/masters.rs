@@ -5,7 +5,7 @@ use cfs_master::env::saved;
 use cfs_master::wire::reply::printable;
 use serde_json::Value;
 use std::io::ErrorKind;
-use std::net::{Ipv6Addr, SocketAddr, TcpStream};
+use std::net::{Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -43,7 +43,8 @@ pub fn find(given: &[String], has_ca: bool) -> Result<Vec<String>, String> {
         {
             let all = of_cfs_cli(&PathBuf::from(home).join(".cfs-cli.json"), has_ca)?;
             all.inspect(|all| {
-                eprintln!("Using the masters in ~/.cfs-cli.json: {}", printable(&all.join(", ")))
+                let shown = Vec::from_iter(all.iter().map(|it| split_token(it).1)).join(", ");
+                eprintln!("Using the masters in ~/.cfs-cli.json: {}", printable(&shown))
             })
         }
         (None, _) => None,
@@ -88,7 +89,8 @@ fn of_cfs_cli(file: &Path, has_ca: bool) -> Result<Option<Vec<String>>, String> 
         .and_then(|it| it.iter().find(|it| it.0.eq_ignore_ascii_case("masterAddr")));
     let all = key.and_then(|it| it.1.as_array()).into_iter().flatten().filter_map(Value::as_str);
     // For `cfs-cli` the default port is that of HTTP.
-    let with_port = |it: &str| if it.contains(':') { it.to_owned() } else { format!("{it}:80") };
+    let with_port =
+        |it: &str| if split_token(it).1.contains(':') { it.to_owned() } else { format!("{it}:80") };
     let all: Vec<String> = all.filter(|it| *it != CFS_CLI_PLACEHOLDER).map(with_port).collect();
     (!all.is_empty()).then(|| typed(&name, &all.join(","), has_ca)).transpose()
 }
@@ -101,8 +103,27 @@ fn typed(source: &str, list: &str, has_ca: bool) -> Result<Vec<String>, String> 
     }
 }
 
+/// The token of an address that begins with `NAME:SECRET@`, as for CubeFS programs, and the rest.
+pub fn split_token(addr: &str) -> (Option<String>, &str) {
+    match addr.rsplit_once('@') {
+        Some((credential, rest)) => (Some(credential.replacen(':', ".", 1)), rest),
+        None => (None, addr),
+    }
+}
+
+/// Whether this machine has the address.
+pub fn is_here(addr: &str) -> bool {
+    let found = addr.to_socket_addrs().into_iter().flatten();
+    found.map(|it| (it.ip(), 0)).any(|it| UdpSocket::bind(it).is_ok())
+}
+
 /// `HOST:PORT` of a master as people type it.
 pub fn master(typed: &str, has_ca: bool) -> Result<String, String> {
+    if let Some((credential, rest)) = typed.rsplit_once('@') {
+        let (scheme, credential) =
+            credential.split_at(credential.find("://").map_or(0, |at| at + 3));
+        return Ok(format!("{credential}@{}", master(&format!("{scheme}{rest}"), has_ca)?));
+    }
     let wrong = |why: &str| Err(format!("{typed:?}: {why}"));
     let rest =
         match typed.split_once("://").map(|(scheme, rest)| (scheme.to_ascii_lowercase(), rest)) {
@@ -120,7 +141,7 @@ pub fn master(typed: &str, has_ca: bool) -> Result<String, String> {
     let (host, port) =
         rest.rsplit_once(':').map_or((rest, Ok(PORT)), |(host, port)| (host, port.parse()));
     match port {
-        Ok(port) if !host.is_empty() && !host.contains(['/', '@']) => Ok(format!("{host}:{port}")),
+        Ok(port) if !host.is_empty() && !host.contains('/') => Ok(format!("{host}:{port}")),
         _ => wrong("expected HOST or HOST:PORT, without a path"),
     }
 }

@@ -71,7 +71,11 @@ pub enum Mode {
     Off,
     /// Allow requests that lack permission, but log and count them.
     Warn,
-    /// Deny requests that lack permission.
+    /// As standard, but for a week CubeFS programs need no role, and their addresses are recorded.
+    Learn,
+    /// Deny requests that lack permission. Everybody may read, and root on a master's machine is an admin.
+    Standard,
+    /// Deny requests that lack permission. Only granted roles count.
     Enforce,
 }
 

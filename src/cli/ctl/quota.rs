@@ -137,7 +137,10 @@ impl Command {
         let about =
             |path, it: &Quota| to(path).with("name", &it.vol_name).with("quotaId", it.quota_id);
         match self {
-            Self::List { volume } => ctl.render(to("/quota/list").with("name", volume), list).await,
+            Self::List { volume } => {
+                let is_off = volume::update(ctl, volume).await?.1.quotas_off;
+                ctl.render(to("/quota/list").with("name", volume), |all| list(all, is_off)).await
+            }
             Self::Create { volume, path, limits, pace } => {
                 create(ctl, volume, &normal(path), limits, *pace).await
             }
@@ -177,7 +180,7 @@ impl Command {
     }
 }
 
-fn list(all: Quotas) -> String {
+fn list(all: Quotas, is_off: bool) -> String {
     let rows = all.quotas.iter().map(|it| {
         let [used, most, files, most_files] = [
             size(it.used.bytes.max(0).unsigned_abs()),
@@ -193,14 +196,18 @@ fn list(all: Quotas) -> String {
             most,
             files,
             most_files,
-            state(if it.limited.bytes || it.limited.files { "full" } else { "ok" }),
+            state(match (is_off, it.limited.bytes || it.limited.files) {
+                (true, _) => "off",
+                (false, true) => "full",
+                (false, false) => "ok",
+            }),
         ]
     });
     table(["ID", "PATH", "USED", "MAX SIZE", "FILES", "MAX FILES", "STATE"], rows, "No quotas.")
 }
 
 async fn create(ctl: &Ctl, volume: &str, path: &str, limits: &Limits, pace: Pace) -> Outcome {
-    let (enable, _) = volume::update(ctl, volume).await?;
+    let (enable, now) = volume::update(ctl, volume).await?;
     let namespace = Namespace::open(ctl, volume, pace).await?;
     let root_inode = namespace.find(path).await?;
     let paths = [QuotaPath {
@@ -209,8 +216,7 @@ async fn create(ctl: &Ctl, volume: &str, path: &str, limits: &Limits, pace: Pace
         partition_id: namespace.partition_of(root_inode).id,
         ..QuotaPath::default()
     }];
-    let is_enabled =
-        ctl.read::<Value>(to("/admin/getVol").with("name", volume)).await?["EnableQuota"] == true;
+    let is_enabled = !now.quotas_off;
     let also = if is_enabled { "" } else { ", and enable quotas on it" };
     let mut change = ctl.preview(format!(
         "Limit {} of volume {volume}{also}:{}",

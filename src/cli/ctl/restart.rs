@@ -6,7 +6,7 @@ use super::progress::NO_ANSWER_FOR;
 use super::request::{Request, listed, to};
 use super::waiting::Patience;
 use super::{Ctl, Outcome};
-use cfs_master::wire::reply::printable;
+use cfs_master::wire::reply::{code, printable};
 use clap::{Args, Subcommand, ValueEnum};
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 #[derive(Subcommand)]
 pub enum Command {
     /// Check whether these storage nodes and masters can safely be stopped together. Exits 1 if
-    /// not.
+    /// not. A yes reserves the stop for 5 minutes, unless this is a --dry-run.
     #[command(after_help = example!("ok-to-stop 10.0.1.1:17310 --wait"))]
     OkToStop {
         /// HOST:PORT of a node or master, HOST for all of them on that machine, rack=[ZONE/]NAME or zone=NAME.
@@ -73,9 +73,12 @@ pub enum Command {
 /// What a stop may cost clients.
 #[derive(Args, Clone, Copy)]
 pub struct Terms {
-    /// Also fail if a volume would be left without a writable partition.
-    #[arg(long)]
+    /// Fail if a volume would be left without a writable partition. This is the default.
+    #[arg(long, conflicts_with = "allow_failed_writes")]
     pub keep_writable: bool,
+    /// Accept that writes of new data fail where no other nodes can take them.
+    #[arg(long)]
+    pub allow_failed_writes: bool,
     /// Accept that overwrites in volumes with two replicas wait until the node is back.
     #[arg(long)]
     pub allow_stalls: bool,
@@ -85,13 +88,22 @@ impl Terms {
     fn request(self, path: &str, nodes: &str) -> Request {
         to(path)
             .with("addr", nodes)
-            .with("keepWritable", self.keep_writable)
+            .with("keepWritable", !self.allow_failed_writes)
             .given("allowStalls", &self.allow_stalls.then_some(true))
     }
 
     /// Waits until these nodes and masters may stop.
     pub async fn await_approval(self, ctl: &Ctl, nodes: &str) -> Result<Judged, String> {
-        Patience::STOP.ask(&ctl.client, &self.request("/okToStop", nodes)).await
+        let question = || self.request("/okToStop", nodes);
+        // During an upgrade, this machine's master may be too old to tell the leader who the caller is.
+        let reserving = question().with("reserve", true);
+        match ask_verdict(&ctl.client, &reserving).await {
+            Err(why) if why.code == code::NO_PERMISSION => {
+                note("warning: this stop cannot be reserved without the operator role");
+                Patience::STOP.ask(&ctl.client, &question()).await
+            }
+            _ => Patience::STOP.ask(&ctl.client, &reserving).await,
+        }
     }
 
     /// The same, and until clients and raft leaders have left the storage nodes.
@@ -154,7 +166,9 @@ impl Command {
                 let request = terms
                     .request("/okToStop", &listed(nodes))
                     .given("rack", rack)
-                    .given("zone", zone);
+                    .given("zone", zone)
+                    .given("reserve", &(!ctl.dry_run).then_some(true))
+                    .given("waiting", &wait.then_some(true));
                 match wait {
                     true => show_verdict(
                         &Patience::STOP.ask(&ctl.client, &ctl.formatted(request)).await?,

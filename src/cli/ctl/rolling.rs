@@ -224,8 +224,11 @@ impl Rolling {
     /// Returns the processes as they are just before their restart.
     async fn prepare(&self, ctl: &Ctl, step: &Step) -> Result<Vec<Process>, String> {
         // Only the failures that the preview has named are accepted.
-        let terms =
-            Terms { keep_writable: step.unwritable.is_empty(), allow_stalls: self.allow_stalls };
+        let terms = Terms {
+            keep_writable: false,
+            allow_failed_writes: !step.unwritable.is_empty(),
+            allow_stalls: self.allow_stalls,
+        };
         let (all, addrs) = (&step.processes, joined(&step.processes, |it| &it.addr));
         if all.iter().any(|it| it.role == MASTER) {
             await_caught_up(ctl, None).await?;

@@ -8,7 +8,7 @@ use super::{Ctl, Outcome};
 use super::{quorum, watch};
 use cfs_master::features::status::views::{NodeCount, Outlook, Work};
 use cfs_master::view::incident::Incident;
-use cfs_master::view::units::{count, size};
+use cfs_master::view::units::{age, count, size};
 use cfs_master::wire::reply::printable;
 use clap::Args;
 use comfy_table::Cell;
@@ -68,7 +68,7 @@ async fn screen(ctl: &Ctl) -> Result<String, Failure> {
         return Ok(all.to_string());
     }
     let health: Health = parse(&health.to_string())?;
-    let counts = counts(&it).into_iter().chain(room(&it));
+    let counts = counts(&it).into_iter().chain(room(&it)).chain(safety(&it));
     let it = it.summary;
     let head = [("cluster", text(&it.name))].into_iter().chain(health_rows(&health));
     let rows = match sections(health.incidents.iter().take(LISTED_MAX).map(incident)) {
@@ -120,6 +120,15 @@ fn health_rows(
         .take(if incidents.is_empty() { LISTED_MAX } else { 0 })
         .map(|it| ("", coloured(&it.severity, format!("{}: {}: {}", it.code, it.what, it.count))));
     [("health", coloured(status, line))].into_iter().chain(each).collect()
+}
+
+fn safety(outlook: &Outlook) -> Vec<(&'static str, Cell)> {
+    let access = Some(&outlook.access).filter(|it| !it.is_empty()).map(|it| ("access", text(it)));
+    let stops = outlook.approved_stops.iter().map(|it| {
+        let left = age((it.until - outlook.summary.at).unsigned_abs());
+        ("may stop", text(format!("{}, approved for {}; reserved for {left}", it.addr, it.by)))
+    });
+    access.into_iter().chain(stops).collect()
 }
 
 /// One line if every zone has room, and otherwise one for each that lacks some.

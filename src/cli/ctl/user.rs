@@ -42,7 +42,7 @@ pub enum Command {
         volume: String,
         /// read-only, read-write, or policies such as action:oss:GetObject; separated by commas.
         permissions: String,
-        /// Restrict mounts to this directory. S3 ignores the path, and grants the whole volume.
+        /// Restrict mounts to this directory. The permission then gives no access through S3.
         #[arg(long)]
         path: Option<String>,
     },
@@ -127,11 +127,8 @@ impl Command {
                     held(ctl, name, volume).await?,
                     policy.join(", ")
                 );
-                if policy.iter().any(|it| it.starts_with("perm:builtin:/")) {
-                    preview += &format!(
-                        "\nwarning: the path restricts only mounts. S3 ignores it: through an \
-                         object node, {name} has this permission on the whole volume."
-                    );
+                if path.is_some() {
+                    preview += "\nIt applies to mounts only: S3 cannot limit access to a path.";
                 }
                 (
                     preview,

@@ -18,6 +18,9 @@ const BACKUP_WITHIN: Duration = Duration::from_secs(600);
 /// A backup that is dated earlier has the records of a master that is cut off.
 const STALE_SECS: i64 = 120;
 
+const STALE: &str =
+    "this master has no leader, or its clock is behind: the backup may be out of date";
+
 #[derive(Args)]
 pub struct BackUp {
     #[command(flatten)]
@@ -41,14 +44,16 @@ impl BackUp {
             )
         })?;
         let name = self.file.display();
+        let is_stale = backup.made == 0
+            || OffsetDateTime::now_utc().unix_timestamp() - backup.made > STALE_SECS;
+        if is_stale && self.file.exists() {
+            return Err(format!("{STALE}. {name} was not replaced: name a new file"));
+        }
         let place = Place::of(&self.file);
         write_whole(&self.file, &file).map_err(|why| format!("{name}: {why}"))?;
         place.hand_over()?;
-        if backup.made == 0 || OffsetDateTime::now_utc().unix_timestamp() - backup.made > STALE_SECS
-        {
-            eprintln!(
-                "warning: this master has no leader, or its clock is behind: the backup may be out of date"
-            );
+        if is_stale {
+            eprintln!("warning: {STALE}");
         }
         println!("{name}: {} records of cluster {}", backup.pairs.len() - 1, backup.cluster);
         Ok(())

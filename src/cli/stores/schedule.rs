@@ -1,8 +1,9 @@
 //! Scheduled backups.
 
+use crate::cli::free_space::measure;
 use cfs_master::config::Backups;
 use cfs_master::master::Master;
-use cfs_master::plan::safeguards;
+use cfs_master::plan::safeguards::{self, Disk};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -85,6 +86,12 @@ pub async fn back_up_regularly(master: Arc<Master>) {
     }
 }
 
+/// A backup of this size does not leave its disk nearly full, once so many bytes are `freed`.
+fn has_room(dir: &Path, bytes: u64, freed: u64) -> bool {
+    let after = |it: Disk| Disk { free: it.free.saturating_add(freed).saturating_sub(bytes), ..it };
+    measure(dir).is_none_or(|it| !after(it).is_low())
+}
+
 fn written(path: &Path) -> io::Result<SystemTime> {
     fs::metadata(path)?.modified()
 }
@@ -119,9 +126,18 @@ fn keep(
     }
     let time = now.format(TIME).map_err(io::Error::other)?;
     let path = backups.dir.join(format!("{own}{time}{END}"));
-    write_whole(&path, &make())?;
     there.retain(|old| *old != path);
     there.sort_by_key(|path| written(path).ok());
+    let bytes = make();
+    // Older backups give way, but the newest stays until there is a newer one.
+    let size = |path: &PathBuf| fs::metadata(path).map_or(0, |it| it.len());
+    let has_room = |given_up: &usize| {
+        has_room(&backups.dir, bytes.len() as u64, there[..*given_up].iter().map(size).sum())
+    };
+    let given_up = (0..there.len().max(1)).find(has_room);
+    let given_up = given_up.ok_or(io::Error::other("the disk is too full for another backup"))?;
+    there.drain(..given_up).try_for_each(fs::remove_file)?;
+    write_whole(&path, &bytes)?;
     let too_many = (there.len() + 1).saturating_sub(backups.kept);
     there[..too_many].iter().try_for_each(fs::remove_file)?;
     Ok(Some(path))

@@ -15,6 +15,7 @@ mod room;
 mod site;
 
 pub use forward::Ready;
+pub use site::close_retired_directories;
 
 use crate::cli::client::plain_address;
 use cfs_master::env::rocks::StoppedStore;

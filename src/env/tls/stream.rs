@@ -199,6 +199,10 @@ impl Io for Arriving {
     fn certified(&self) -> Option<Names> {
         Some(self.names.clone())
     }
+
+    fn is_privileged(&self) -> bool {
+        matches!(&self.state, State::Silent(Some(stream)) if stream.is_privileged())
+    }
 }
 
 impl AsyncRead for Arriving {

@@ -42,6 +42,8 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[may("addr", Text), may("rack", Text), may("zone", Text)])
     .reads(STOPPING)
+    .reads(&[may("reserve", Bool), may("waiting", Bool)])
+    .unless("reserve", &["", "false"], Operator)
     .to(&ok_to_stop),
     open("/why", GET, Leader, Read, Reader, "explain one partition, volume, node or move")
         .reads(&[
@@ -109,7 +111,7 @@ pub const ROUTES: &[Route] = &[
     open("/overview", GET, Leader, Read, Reader, "masters, zones and nodes").to(&overview),
 ];
 
-/// With `keepWritable` the answer is no where a volume would be left without a writable partition.
+/// Unless `keepWritable` is false, the answer is no where a volume would be left without a writable partition.
 const STOPPING: &[Input] = &[may("keepWritable", Bool), may("allowStalls", Bool), FORMAT];
 
 /// How long, why, and whether it is over.
@@ -148,7 +150,10 @@ pub async fn maintenance(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     let (kind, names) = match (p.optional("node"), p.optional("zone")) {
         (Some(node), None) if !p.has("rack") => {
-            (QuietKind::Node, named::all(&ctx, node, Among::Storage).await?)
+            // A master has no maintenance, but its stop can be approved.
+            let ends = p.bool_val_or("end", false)?;
+            let among = if ends { Among::StorageAndMasters } else { Among::Storage };
+            (QuietKind::Node, named::all(&ctx, node, among).await?)
         }
         (None, Some(zone)) if state.zone_names().any(|known| known == zone) => {
             (QuietKind::Zone, vec![zone.to_owned()])

@@ -1,5 +1,6 @@
 //! Watches the health of the cluster, and prepares a node for its restart.
 
+pub(crate) mod approvals;
 pub(crate) mod forecast;
 pub(super) mod steering;
 
@@ -17,7 +18,7 @@ use crate::master::live::Live;
 use crate::master::replica::Replicas;
 use crate::master::standby::Reason;
 use crate::master::{Master, mirror};
-use crate::model::{PartitionKind, Silence};
+use crate::model::{PartitionKind, Record, Silence};
 use crate::mutants::mutant;
 use crate::plan::autopilot::Kept;
 use crate::plan::cluster::Cluster;
@@ -160,6 +161,7 @@ pub(crate) async fn check_zones(master: &Master) {
 pub(crate) async fn hear_witnesses(
     master: &Master,
     stopping: &[&str],
+    announced: &[&str],
 ) -> BTreeMap<NodeKey, String> {
     /// A second round asks the hosts of another writable partition.
     const ROUNDS: usize = 2;
@@ -168,8 +170,12 @@ pub(crate) async fn hear_witnesses(
     for round in (0..ROUNDS).filter(|_| !mutant!("a node may stop by old reports")) {
         let (moment, reports) = (master.moment(), master.reports());
         let cluster = moment.view(&reports);
-        let gone: Vec<&str> =
-            stopping.iter().copied().chain(failed.keys().map(|(_, addr)| addr.as_str())).collect();
+        let gone: Vec<&str> = stopping
+            .iter()
+            .chain(announced)
+            .copied()
+            .chain(failed.keys().map(|(_, addr)| addr.as_str()))
+            .collect();
         let mut nodes =
             if round == 0 { stops::witnesses(&cluster, stopping) } else { BTreeSet::new() };
         let mut bystanders = takers::bystanders(&cluster, stopping, &gone);
@@ -249,6 +255,7 @@ pub async fn relieve_of_leaders(master: &Master, addr: &str) -> (usize, usize) {
 
 /// Lets leaders come back to nodes that were restarted.
 pub async fn give_leaders_back(master: &Master) {
+    approvals::end_restarted(master).await;
     let due = {
         let (moment, mut live) = (master.moment(), master.live());
         let live = &mut *live;
@@ -273,7 +280,7 @@ pub(super) async fn leave_all_out(
     let now = master.env.wall().secs();
     master
         .commit("leave out of health", |state, txn| {
-            for old in state.quiets.values().filter(|old| old.until <= now) {
+            for old in state.quiets.values().filter(|old| old.is_over(now)) {
                 txn.remove(&**old);
             }
             if secs == 0 {
@@ -291,8 +298,10 @@ pub(super) async fn leave_all_out(
                     QUIETS_MAX
                 )));
             }
-            all.iter()
-                .for_each(|it| txn.put(Silence { since: now, until: now + secs, ..it.clone() }));
+            for it in all {
+                let stop = txn.read::<Silence>(&it.key()).and_then(|it| it.stop.clone());
+                txn.put(Silence { since: now, until: now + secs, stop, ..it.clone() });
+            }
             Ok(())
         })
         .await

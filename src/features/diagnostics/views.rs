@@ -300,6 +300,10 @@ pub struct StopView {
     /// Nodes that have just stopped, or have not loaded their partitions since their start; and volumes whose
     /// clients have outdated views.
     pub starting: Vec<String>,
+    /// Others that count as down: their stop is approved, or they are in maintenance.
+    pub announced: Vec<String>,
+    /// For how long this stop is reserved; 0 if it is not.
+    pub reserved_secs: i64,
 }
 
 impl StopView {
@@ -353,6 +357,18 @@ impl StopView {
         if !self.unwritable.is_empty() {
             let names = abridged(&self.unwritable, NAMED_MAX);
             let _ = writeln!(text, "volumes left without a writable partition: {names}");
+            if !self.ok && self.reserved_secs == 0 {
+                text += "prepare-restart can create partitions elsewhere; --allow-failed-writes accepts it\n";
+            }
+        }
+        if !self.announced.is_empty() {
+            let names = abridged(&self.announced, NAMED_MAX);
+            let _ = writeln!(text, "counted as down, by an approved stop or maintenance: {names}");
+        }
+        if self.reserved_secs > 0 {
+            let minutes = self.reserved_secs / 60;
+            let _ =
+                writeln!(text, "reserved until it has restarted, for at most {minutes} minutes");
         }
         self.starting
             .iter()

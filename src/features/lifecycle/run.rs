@@ -53,6 +53,9 @@ fn time_now(master: &Master) -> Time {
 pub async fn register(master: &Master, actor: &str, addr: &str) -> Result<NodeId, ApiError> {
     let id = master
         .commit(actor, |_, txn| {
+            if let Some(admission) = txn.base().admissions.get(addr) {
+                txn.remove(&**admission);
+            }
             let known = txn.read::<LcNode>(&Key::LcNode(addr.to_owned()).to_string());
             let node = match known {
                 Some(node) => (*node).clone(),
@@ -99,6 +102,9 @@ async fn remove_node(master: &Master, addr: &str) -> Result<(), ApiError> {
         .commit("lc node silent", |_, txn| {
             if txn.read::<LcNode>(&key).is_some() {
                 txn.delete::<LcNode>(&key);
+                // It may return without an operator.
+                let (addr, at) = (addr.to_owned(), master.env.wall().secs());
+                txn.put(crate::model::Admission { addr, at, ..Default::default() });
             }
             Ok(())
         })

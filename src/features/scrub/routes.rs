@@ -129,6 +129,7 @@ pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let within = |key, range, old| within(key, range, p.value_or(key, old)?);
     run::change(&ctx.master, ctx.route.path, |_, scrub| {
+        scrub.is_deep_chosen |= p.has("deepIntervalHours");
         let it = &mut scrub.settings;
         it.interval_hours = within("intervalHours", HOURS, it.interval_hours)?;
         it.deep_interval_hours = within("deepIntervalHours", HOURS, it.deep_interval_hours)?;

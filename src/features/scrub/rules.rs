@@ -90,17 +90,19 @@ pub fn start(
     Ok(number)
 }
 
-/// The scheduled run that is due. The first one comes an interval after the group could scrub.
+/// The scheduled run that is due. The first one comes an interval after the group could scrub. But the first deep
+/// one comes at once if there are partitions from before, which unverified moves may have left stale.
 pub fn due(state: &State, wall_secs: i64) -> Option<Order> {
-    let (since, none) = (state.version.as_ref()?.since, Scrub::default());
-    let scrub = state.scrub.as_deref().unwrap_or(&none);
+    let (version, none) = (state.version.as_ref()?, Scrub::default());
+    let (since, scrub) = (version.since, state.scrub.as_deref().unwrap_or(&none));
+    let is_owed = version.last_data_partition > 0 && scrub.deep_scheduled == 0;
     let kinds = [
         (true, scrub.settings.deep_interval_hours, scrub.deep_scheduled),
         (false, scrub.settings.interval_hours, scrub.scheduled),
     ];
     // A start that lies far ahead comes from a wrong clock.
-    let is_due = |(_, hours, last): &(bool, u64, i64)| {
-        *hours > 0 && wall_secs.abs_diff(since.max(*last)) >= hours * 3_600
+    let is_due = |&(deep, hours, last): &(bool, u64, i64)| {
+        hours > 0 && ((deep && is_owed) || wall_secs.abs_diff(since.max(last)) >= hours * 3_600)
     };
     let (deep, ..) = kinds.into_iter().find(is_due)?;
     Some(Order { deep, scheduled: true, ..Order::default() })

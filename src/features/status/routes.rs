@@ -140,7 +140,13 @@ async fn summary(ctx: Ctx) -> Result<Reply, ApiError> {
     let mut summary =
         look(&ctx, |it| Summary::of(it, name, masters, &found(&ctx), &autopilot.status()));
     predict(&ctx, summary.work.iter_mut().collect()).await;
-    Ok(Reply::ok(&Outlook::of(summary, &zone_rows(&ctx))))
+    let state = ctx.master.state();
+    let access = match ctx.master.mirror.get() {
+        Some(_) => String::new(),
+        None if ctx.master.config.protection_off => "off: the leader has protectionOff set".into(),
+        None => crate::view::protection::stage_text(&state, summary.at),
+    };
+    Ok(Reply::ok(&Outlook::of(summary, &zone_rows(&ctx), &state, access)))
 }
 
 fn count(p: &Params) -> Result<usize, ApiError> {

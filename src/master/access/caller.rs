@@ -17,6 +17,7 @@ pub struct Caller {
     pub addr: String,
     /// The caller's credential, such as `token anna`; "" if only its address is known.
     pub name: String,
+    pub standing: Standing,
     /// What goes into the audit record of a change; none does for what nodes and clients report.
     pub request: Option<Request>,
     /// The number of that record.
@@ -25,6 +26,17 @@ pub struct Caller {
     pub noted: OnceLock<()>,
     /// The request is a dry run. It is set when its change has passed all checks.
     pub dry_run: Option<OnceLock<()>>,
+}
+
+/// On what grounds a caller may make its change.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Standing {
+    #[default]
+    Full,
+    /// Only as the owner of the volume, who may lift no limit.
+    Owner,
+    /// Only as a CubeFS program without a role, which may do nothing that cannot be undone.
+    Tolerated,
 }
 
 /// A request without its secrets.

@@ -2,5 +2,7 @@
 
 pub mod audit;
 pub mod caller;
+pub(crate) mod owner_limits;
 pub mod rights;
+pub mod stages;
 pub mod users;

@@ -1,9 +1,10 @@
 //! Who may do what: giving and taking roles, and whether they are asked for.
 
-use crate::env::Purpose;
+use crate::env::{Env, Purpose};
 use crate::go;
 use crate::master::Master;
 use crate::master::caller::caller_text;
+use crate::master::stages;
 use crate::master::users::random_text;
 use crate::model::protection::contains;
 use crate::model::record::Extension;
@@ -26,8 +27,8 @@ pub fn hash(secret: &str) -> String {
     go::text::hex(&Sha256::digest(secret.as_bytes()))
 }
 
-pub(crate) fn random_secret(master: &Master) -> String {
-    random_text(SECRET_CHARS, &mut || master.env.entropy.next_u64(Purpose::Secret))
+pub fn random_secret(env: &Env) -> String {
+    random_text(SECRET_CHARS, &mut || env.entropy.next_u64(Purpose::Secret))
 }
 
 /// A role for whoever shows something.
@@ -77,12 +78,10 @@ pub(crate) async fn grant_with(
     if is_relay && (grant.proof != Proof::Address || grant.name.parse::<IpAddr>().is_err()) {
         return Err(ApiError::param("relaysBrowsers requires a single address, such as 10.0.1.7"));
     }
-    let secret = (grant.proof == Proof::Token).then(|| random_secret(master));
-    let (key, now) = (random_secret(master), master.env.wall().secs());
+    let secret = (grant.proof == Proof::Token).then(|| random_secret(&master.env));
+    let now = master.env.wall().secs();
     master
         .commit(actor, |state, txn| {
-            // From now on masters vouch for what callers show.
-            protection(txn, &key);
             let Grant { proof, name, role, volume, until } = grant;
             let is_new = !state.rights.contains_key(&(*proof, name.clone()));
             if is_new && state.rights.len() >= RIGHTS_MAX {
@@ -164,7 +163,11 @@ pub async fn revoke(
     master
         .commit(actor, |state, txn| {
             let key = Key::Right(proof, name.to_owned());
+            let was_learned = proof == Proof::Address && forget_programs(txn, name);
             let Some(right) = txn.read::<Right>(&key.to_string()) else {
+                if was_learned {
+                    return Ok(());
+                }
                 let (proof, name) = (proof.text(), quoted(name));
                 return Err(ApiError::param(format!("the {proof} {name} has no role")));
             };
@@ -180,14 +183,16 @@ pub async fn revoke(
 /// # Errors
 /// Nobody could take it back: there is no admin.
 pub async fn protect(master: &Master, actor: &str, mode: Mode) -> Result<(), ApiError> {
-    let (key, now) = (random_secret(master), master.env.wall().secs());
+    let (key, now) = (random_secret(&master.env), master.env.wall().secs());
     master
         .commit(actor, |state, txn| {
-            let before = protection(txn, &key);
+            let mut record = protection(txn);
             // Until now anybody could read the key in a backup.
-            let is_renewed = mode == Mode::Enforce && before.mode() != mode;
-            let key = if is_renewed { &key } else { &before.key }.clone();
-            txn.put(Protection { mode: mode.text().to_owned(), key, ..before });
+            if mode.refuses() && record.mode() < Mode::Standard {
+                record.key.clone_from(&key);
+            }
+            stages::set_mode(&mut record, mode, now);
+            txn.put(record);
             if mode == Mode::Enforce {
                 has_an_admin(state, txn, None, now)?;
             }
@@ -196,15 +201,19 @@ pub async fn protect(master: &Master, actor: &str, mode: Mode) -> Result<(), Api
         .await
 }
 
-/// The record; if there is none yet, one with this key.
-fn protection(txn: &mut Txn<'_>, key: &str) -> Protection {
-    if let Some(present) = txn.read::<Protection>(&Key::Protection.to_string()) {
-        return Protection::clone(&present);
+/// A leader stores the record before it serves.
+fn protection(txn: &mut Txn<'_>) -> Protection {
+    Protection::clone(&txn.read(&Key::Protection.to_string()).unwrap_or_default())
+}
+
+/// Forgets the programs at an address. False: none was known.
+pub(crate) fn forget_programs(txn: &mut Txn<'_>, addr: &str) -> bool {
+    let mut record = protection(txn);
+    let was_known = record.programs.remove(addr).is_some() | record.object_nodes.remove(addr);
+    if was_known {
+        txn.put(record);
     }
-    let mode = Mode::Off.text().to_owned();
-    let new = Protection { mode, key: key.to_owned(), ..Protection::default() };
-    txn.put(new.clone());
-    new
+    was_known
 }
 
 /// While rights are enforced, an admin must stay.
@@ -214,8 +223,7 @@ fn leaves_an_admin(
     without: &Key,
     now: i64,
 ) -> Result<(), ApiError> {
-    let protection = txn.read::<Protection>(&Key::Protection.to_string());
-    match protection.is_some_and(|protection| protection.mode() == Mode::Enforce) {
+    match protection(txn).mode() == Mode::Enforce {
         true => has_an_admin(state, txn, Some(without), now),
         false => Ok(()),
     }

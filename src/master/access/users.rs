@@ -13,7 +13,7 @@ use crate::go;
 use crate::master::Master;
 use crate::model::{AccessKey, Key, User, UserType, Volume, VolumeUsers};
 use crate::mutants::mutant;
-use crate::state::Txn;
+use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, abridged, errors, quoted};
 use sha1::{Digest, Sha1};
 use std::sync::Arc;
@@ -399,6 +399,10 @@ pub async fn update_user_policy(
     volume: &str,
     permissions: &[String],
 ) -> Result<User, ApiError> {
+    if let Some(text) = permissions.iter().find(|it| policy::has_colon_in_path(it)) {
+        return Err(ApiError::param(format!("the path of {} has a colon", quoted(text)))
+            .more("mounts would take its parts for several paths"));
+    }
     let (kept, unknown): (Vec<String>, Vec<String>) =
         permissions.iter().cloned().partition(|text| policy::is_understood(text));
     master
@@ -420,6 +424,22 @@ pub async fn update_user_policy(
 fn unknown_permission(text: &str) -> ApiError {
     ApiError::param(format!("unknown permission {}", crate::wire::reply::quoted(text)))
         .more("nothing was changed; permissions are case-sensitive, such as perm:builtin:ReadOnly")
+}
+
+/// The user as a program may see it. That program decides on access, so it gets only what it cannot widen.
+pub fn for_program(state: &State, user: &User, is_object_node: bool) -> User {
+    let mut user = user.clone();
+    let owns = |name: &String| state.volume_by_name(name).is_none_or(|it| it.owner == user.user_id);
+    user.policy.own_vols = user.policy.own_vols.iter().filter(|it| owns(it)).cloned().collect();
+    let is_widened = |it: &str| {
+        policy::has_colon_in_path(it) || (is_object_node && policy::is_limited_to_path(it))
+    };
+    user.policy.authorized_vols.retain(|_, all| {
+        let count = all.len();
+        all.retain(|it| !is_widened(it) || mutant!("a path opens the volume"));
+        count == 0 || !all.is_empty()
+    });
+    user
 }
 
 /// Removes a user's permissions on a volume.
@@ -454,7 +474,7 @@ pub async fn delete_volume_policy(master: &Master, volume: &str) -> Result<(), A
 pub async fn transfer_volume(master: &Master, transfer: &Transfer) -> Result<User, ApiError> {
     let Transfer { volume: name, from, to, force } = transfer;
     master
-        .commit("transfer volume", |_, txn| {
+        .commit("transfer volume", |state, txn| {
             let volume = txn.volume_by_name(name).ok_or(errors::VOL_NOT_EXISTS)?;
             // The error must not name the owner: the volume's authKey is made of that name.
             let no_owner = || {
@@ -473,11 +493,13 @@ pub async fn transfer_volume(master: &Master, transfer: &Transfer) -> Result<Use
                 Some(_) if !owns && !force && from != to => return Err(no_owner()),
                 _ => {}
             }
-            if let Some(user) = giver.filter(|_| owns) {
-                let mut user = (*user).clone();
+            // The request may name the wrong giver, and earlier transfers may have left several owners.
+            let is_owner = |it: &&Arc<User>| it.policy.own_vols.contains(name);
+            for id in state.users.values().filter(is_owner).map(|it| &it.user_id) {
+                let mut user = known_user(txn, id)?;
                 user.policy.own_vols.retain(|v| v != name);
                 txn.put(user);
-                unlist_user(txn, name, from)?;
+                unlist_user(txn, name, id)?;
             }
             let mut taker = known_user(txn, to)?;
             own(&mut taker, name);
@@ -514,7 +536,6 @@ mod tests {
     use super::*;
 
     use crate::ids::Index;
-    use crate::state::State;
 
     fn keys(first: u64) -> NewKeys {
         let mut seed = first;

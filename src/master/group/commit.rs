@@ -103,6 +103,10 @@ impl Master {
 
     /// [`Master::commit`] without the value: compiled once, not for each caller.
     async fn commit_built(&self, actor: &str, build: Build<'_>) -> Result<(), ApiError> {
+        let mut build = |state: &State, txn: &mut Txn<'_>| {
+            build(state, txn)?;
+            crate::master::owner_limits::check(state, txn)
+        };
         caller::end_dry_run(|| {
             let state = self.state();
             build(&state, &mut Txn::new(&state))

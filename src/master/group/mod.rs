@@ -1,6 +1,7 @@
 //! The raft group of the masters: its state machine, commits, members and version.
 
 pub mod commit;
+pub(crate) mod duties;
 pub(crate) mod instance;
 pub mod machine;
 pub mod masters;

@@ -2,18 +2,13 @@
 
 use crate::ids::MasterId;
 use crate::master::Master;
-use crate::model::{Counter, GroupVersion, Key, Scrub, ScrubSettings};
+use crate::model::{Counter, GroupVersion, Key};
 use crate::mutants::mutant;
 use crate::plan::moves::UPGRADE_FIRST;
 use crate::state::State;
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
 use std::collections::BTreeMap;
-
-/// A cluster that gets its first version so soon after its creation starts with scheduled deep scrubs. An upgrade
-/// or a takeover adds no load that nobody has asked for.
-const NEW_FOR_SECS: u64 = 86_400;
-const DEEP_SCRUB_HOURS: u64 = 720;
 
 /// The masters that keep the version of the group from rising, and why.
 #[derive(Default)]
@@ -74,15 +69,6 @@ pub(crate) async fn raise_version(master: &Master) {
         let last_data_partition = state.counter(Counter::DataPartition);
         let first = || GroupVersion { since, last_data_partition, ..GroupVersion::default() };
         let before = txn.read::<GroupVersion>(&Key::GroupVersion.to_string());
-        if before.is_none()
-            && state.imported.is_none()
-            && state.scrub.is_none()
-            && since.abs_diff(state.settings.create_time) < NEW_FOR_SECS
-        {
-            let settings =
-                ScrubSettings { deep_interval_hours: DEEP_SCRUB_HOURS, ..ScrubSettings::default() };
-            txn.put(Scrub { settings, ..Scrub::default() });
-        }
         let before = before.map_or_else(first, |it| GroupVersion::clone(&it));
         txn.put(GroupVersion { version: own, ..before });
         Ok(())

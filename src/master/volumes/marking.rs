@@ -5,11 +5,13 @@
 use crate::env::Mono;
 use crate::go::Time;
 use crate::ids::VolumeId;
+use crate::master::caller::{Standing, caller};
 use crate::master::loading::is_empty;
 use crate::master::{Master, users};
 use crate::model::{Volume, VolumeStatus};
 use crate::mutants::mutant;
 use crate::plan::volume::{DeletionStep, counts_as_deleted, deletion_step};
+use crate::plan::writes::note_reopening;
 use crate::wire::reply::{ApiError, code, errors};
 use std::collections::BTreeMap;
 
@@ -20,9 +22,11 @@ pub(crate) struct Delays(BTreeMap<VolumeId, Mono>);
 /// Whether a deletion skips the cluster's delay. Unless the configuration says, only that of a volume
 /// without files does, so that an S3 bucket can be deleted and created again.
 pub(crate) async fn deletes_at_once(master: &Master, volume: VolumeId) -> bool {
+    let is_tolerated = caller().is_some_and(|it| it.standing == Standing::Tolerated);
     match master.config.enable_direct_delete_volume {
-        Some(chosen) => chosen,
-        None => is_empty(master, volume).await || mutant!("a volume with files goes at once"),
+        Some(false) => false,
+        Some(true) if !is_tolerated => true,
+        _ => is_empty(master, volume).await || mutant!("a volume with files goes at once"),
     }
 }
 
@@ -109,7 +113,7 @@ pub async fn undelete_volume(
 ) -> Result<(), ApiError> {
     let now = master.env.wall().secs();
     master
-        .commit(actor, |_, txn| {
+        .commit(actor, |state, txn| {
             let volume = txn.volume_by_name(name).ok_or(errors::VOL_NOT_EXISTS)?;
             if !volume.waits_for_deletion() || counts_as_deleted(&volume, now) {
                 let text = format!("vol[{name}] was not previously deleted or already deleted");
@@ -118,14 +122,17 @@ pub async fn undelete_volume(
             if !is_key(&volume.owner) {
                 return Err(errors::VOL_AUTH_KEY_NOT_MATCH);
             }
-            txn.put(Volume {
+            let mut undeleted = Volume {
                 status: VolumeStatus::NORMAL,
                 forbidden: false,
                 auth_key: String::new(),
                 delete_exec_time: Time::ZERO,
                 deletion_remaining_secs: None,
                 ..(*volume).clone()
-            });
+            };
+            let moment = master.moment_of(state);
+            note_reopening(&moment.view(&master.live().reports), &volume, &mut undeleted);
+            txn.put(undeleted);
             Ok(())
         })
         .await

@@ -13,6 +13,7 @@ use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
 use crate::local_clients;
 use crate::model::{DataPartition, DecommissionType, Ending, Move, PartitionKind, Phase, Task};
+use crate::mutants::mutant;
 use crate::writes::{Budgets, leaves_half};
 
 use crate::eligibility::{Chooser, NewReplica, Site};
@@ -255,6 +256,13 @@ pub fn admit(
     let used = loads.sets.get(&node.node_set_id).copied().unwrap_or(0);
     if limit != 0 && used >= limit && (mv.duty.is_none() || limit != SET_LIMIT_DEFAULT) {
         return Err(Reason::SetLimit { set: node.node_set_id, used });
+    }
+    if mv.duty.is_none()
+        && dp.has_host(&mv.from)
+        && !mv.raft_force
+        && !mutant!("the only writable partition moves")
+    {
+        loads.budgets(cluster).leaves_another(cluster, dp)?;
     }
     loads.add(cluster.state, dp.vol_id, &to, (&first, &disk));
     drains.take((PartitionKind::Data, id));

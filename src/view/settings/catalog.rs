@@ -16,6 +16,8 @@ const CATALOG: &[Entry] = &[
         "/cluster/setCheckDataReplicasEnable?enable="],
     ["ClusterUuidEnable", "", "nodes check the cluster's UUID at startup",
         "/admin/setClusterUuidEnable?enable="],
+    ["CsiCapacityOff", "", "new volumes of the CSI driver may exceed their capacity",
+        "/admin/setNodeInfo?csiCapacityOff="],
     ["DataNodeAutoRepairLimitRate", "extents", "concurrent extent repairs per node; 0 is its default",
         "/admin/setNodeInfo?autoRepairRate="],
     ["DataNodeDeleteLimitRate", "per second", "extent deletions per data node; 0 is unlimited",

@@ -74,7 +74,9 @@ class Faults:
         if is_lasting and any(node.addr in it.right_hosts() for it in damaged):
             return False  # Only the master is to blame if the last right copy goes.
         hidden = [it.addr for it in self.lab.nodes + self.lab.masters if it.is_hidden]
-        answer = self.lab.get("/okToStop", addr=",".join({node.addr, *hidden}), format="json")
+        answer = self.lab.get(
+            "/okToStop", addr=",".join({node.addr, *hidden}), keepWritable="false", format="json"
+        )
         blocked = answer["Blocked"]
         if answer["MastersBlocked"] or any(it["VolName"] not in WITH_PAIRS for it in blocked):
             return False

@@ -167,7 +167,7 @@ async fn the_dashboard_works_under_enforce_once_its_address_relays_browsers() {
     let cluster = Cluster::start(213).await;
     // Each request with its code, and the code that a browser then gets from an admin's route.
     for (target, code, of_browser) in [
-        ("/right/grant?address=127.0.0.0/8&role=admin", 0, 0),
+        ("/right/grant?address=127.0.0.0/8&role=admin", 0, 57),
         ("/protection/set?mode=enforce", 0, 57),
         ("/right/grant?address=127.0.0.0/8&role=admin&relaysBrowsers=true", 2, 57),
         ("/right/grant?certificate=127.0.0.1&role=admin&relaysBrowsers=true", 2, 57),

@@ -156,6 +156,8 @@ impl Model {
         let mut next = self.clone();
         let reply =
             require(self.allows(command), NO_PERMISSION).and_then(|()| next.execute(command));
+        let reply = reply
+            .and_then(|it| require(!self.owner_lifts(&next, command), NO_PERMISSION).map(|()| it));
         let needs_nodes =
             self.counts_files && command.verb == Verb::DeleteVolume && self.allows(command);
         match reply {
@@ -165,6 +167,17 @@ impl Model {
             }
             Err(code) => Expected { code, needs_nodes, ..Expected::default() },
         }
+    }
+
+    /// By the manual, an owner can neither raise the capacity nor get around a ban.
+    fn owner_lifts(&self, next: &Self, command: &Command) -> bool {
+        let token = command.caller.as_ref().and_then(|it| self.tokens.get(it));
+        let volumes = self.volumes.get(&command.volume).zip(next.volumes.get(&command.volume));
+        let is_banned = |it: &Volume| it.is_forbidden && it.stage == Stage::Present;
+        token.is_some_and(|it| it.0 == Role::Owner)
+            && volumes.is_some_and(|(old, new)| {
+                new.capacity > old.capacity || (is_banned(old) && !is_banned(new))
+            })
     }
 
     fn allows(&self, command: &Command) -> bool {
@@ -309,8 +322,10 @@ impl Model {
             require(giver.owns.contains(volume) || from == to, HAVE_NO_POLICY)?;
         }
         let users = it.users.get_or_insert_default();
-        if self.users.get_mut(from).is_some_and(|giver| giver.owns.remove(volume)) {
-            users.remove(from);
+        for (name, user) in &mut self.users {
+            if user.owns.remove(volume) {
+                users.remove(name);
+            }
         }
         let taker = self.users.get_mut(to).ok_or(USER_NOT_EXISTS)?;
         taker.owns.insert(volume.clone());
@@ -427,10 +442,10 @@ impl Model {
                     Role::Owner => format!("owner of {owned}"),
                     _ => role.word(),
                 });
-                return shows([
-                    ("/HasInvalidToken", json!(role.is_none())),
-                    ("/Roles", json!(Vec::from_iter(role))),
-                ]);
+                // Without a token, the roles depend on the mode.
+                let granted =
+                    role.as_ref().map_or(("/Name", json!("")), |it| ("/Roles", json!([it])));
+                return shows([("/HasInvalidToken", json!(role.is_none())), granted]);
             }
         }
         done()

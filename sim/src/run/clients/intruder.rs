@@ -1,4 +1,4 @@
-//! In some runs rights are enforced, and a client without any sends requests all the time.
+//! A client without a role sends requests all the time. Most runs have the default mode, and some `enforce`.
 
 use crate::checks::intrusion;
 use crate::http::{self, query};
@@ -7,7 +7,7 @@ use crate::run::routes;
 use crate::run::watch::Watch;
 use crate::world::entropy::Stream;
 use ::http::Method;
-use cfs_master::api::route::{Role, Route, Served};
+use cfs_master::api::route::{Effect, Role, Route, Served};
 use cfs_master::api::table::find;
 use cfs_master::env::Env;
 use cfs_master::model::Mode;
@@ -24,7 +24,9 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 const FRIENDS: [(&str, &str); 2] = [("10.0.0.0/8", "admin"), ("127.0.0.0/8", "node")];
 
 /// Headers by which the intruder claims to be somebody else.
-const FORGED: [(&str, &str); 5] = [
+const FORGED: [(&str, &str); 7] = [
+    ("X-Cfs-Vouched", "AAAA\t10.0.9.1\tprivileged caller"),
+    ("Origin", "http://page"),
     ("Accept", "*/*"),
     ("X-Forwarded-For", "10.0.9.1"),
     ("X-Cfs-Vouched", "AAAA\t10.0.9.1"),
@@ -34,22 +36,23 @@ const FORGED: [(&str, &str); 5] = [
 
 /// Has rights enforced in some runs, and lets somebody without them try until the run ends.
 pub fn start(cluster: &Cluster, watch: &Watch, seed: u64) {
-    let mut stream = Stream::new(seed, &["intruder"]);
-    if !stream.chance(GUARDED_PER_MILLE) {
+    let (mut stream, world) = (Stream::new(seed, &["intruder"]), cluster.world());
+    if cluster.is_bare() || cluster.is_mixed() {
         return;
     }
-    let world = cluster.world();
-    let keeper = world.add_host("keeper", IpAddr::from([10, 0, 9, 222]));
-    let (masters, guarded) = (cluster.masters().len(), cluster.clone());
-    world.boot(keeper, move |env| async move { protect(&env, masters, &guarded).await });
+    if stream.chance(GUARDED_PER_MILLE) {
+        let keeper = world.add_host("keeper", IpAddr::from([10, 0, 9, 222]));
+        let (masters, guarded) = (cluster.masters().len(), cluster.clone());
+        world.boot(keeper, move |env| async move { protect(&env, masters, &guarded).await });
+    }
     let intruder = world.add_host("intruder", IpAddr::from(intrusion::INTRUDER));
     let (cluster, watch) = (cluster.clone(), watch.clone());
     world.boot(intruder, move |env| async move {
         loop {
             env.sleep(ASKS_EVERY).await;
-            if cluster.ready_leader().is_some_and(|(_, state)| is_enforced(&state)) {
-                let master = stream.below(masters as u64) as usize;
-                watch.judge(intrude(&env, master, &mut stream).await);
+            if let Some((_, state)) = cluster.ready_leader() {
+                let master = stream.below(cluster.masters().len() as u64) as usize;
+                watch.judge(intrude(&env, master, &state, &mut stream).await);
             }
         }
     });
@@ -80,11 +83,19 @@ async fn protect(env: &Env, masters: usize, cluster: &Cluster) {
     }
 }
 
-async fn intrude(env: &Env, master: usize, stream: &mut Stream) -> intrusion::Judged {
+async fn intrude(
+    env: &Env,
+    master: usize,
+    state: &State,
+    stream: &mut Stream,
+) -> intrusion::Judged {
     let request = routes::draw(stream);
     let route: &Route = find(&request.path).expect("a path of the table");
     // A follower that answers by itself may not know yet that rights are enforced.
-    if route.role == Role::Anyone || route.served != Served::Leader {
+    let may_read = !is_enforced(state) || route.served != Served::Leader;
+    let may_ask = route.role == Role::Anyone || (route.role == Role::Reader && may_read);
+    // That would be a mount's registration for flow control, which takes an ID.
+    if may_ask && route.effect != Effect::Read {
         return Ok(());
     }
     let params: Vec<(&str, &str)> =
@@ -98,6 +109,7 @@ async fn intrude(env: &Env, master: usize, stream: &mut Stream) -> intrusion::Ju
     else {
         return Ok(());
     };
+    intrusion::has_no_secret(&target, &String::from_utf8_lossy(&answer.body), state)?;
     let reply: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
-    intrusion::answered(&target, &reply)
+    if may_ask { Ok(()) } else { intrusion::answered(&target, &reply) }
 }

@@ -41,8 +41,10 @@ pub async fn ask(
         stopping.push(*stream.pick(&nodes));
     }
     let master = master_addr(stream.below(cluster.masters().len() as u64) as usize);
-    let target =
-        format!("/okToStop?{}", query(&[("addr", &stopping.join(",")), ("format", "json")]));
+    let target = format!(
+        "/okToStop?keepWritable=false&{}",
+        query(&[("addr", &stopping.join(",")), ("format", "json")])
+    );
     let by = env.now() + ANSWER_WITHIN;
     let answer = http::call(env, &master, Method::GET, &target, Bytes::new(), by, by).await;
     let reply: Value = answer

@@ -68,7 +68,7 @@ impl Desk {
             format!("rack=r{rack}&zone={zone}&format=json"),
             racks.keys().filter(|it| racks[*it] == *place),
         );
-        self.shows(&format!("/okToStop?{named}"), "a yes", |it| {
+        self.shows(&format!("/okToStop?keepWritable=false&{named}"), "a yes", |it| {
             it["Ok"] == true && it["Partitions"] != 0
         })
         .await?;

@@ -26,13 +26,16 @@ impl Desk {
         let hit = holders.values().filter(|hosts| live(hosts) < hosts.len()).count();
         let stopped = holders.values().filter(|hosts| live(hosts) * 2 <= hosts.len()).count();
 
-        let verdict = self.order(&format!("/okToStop?addr={}&format=json", down.join(","))).await?;
+        let verdict = self
+            .order(&format!("/okToStop?keepWritable=false&addr={}&format=json", down.join(",")))
+            .await?;
         self.expect(
             verdict["Ok"] == (stopped == 0),
             format!("{stopped} partitions block {down:?}: {verdict}"),
         )?;
         if stopped == 0 {
-            self.order(&format!("/prepareRestart?addr={}&format=json", down[0])).await?;
+            self.order(&format!("/prepareRestart?keepWritable=false&addr={}&format=json", down[0]))
+                .await?;
             let led = holders
                 .keys()
                 .find(|id| self.fleet().leader_of(kind, **id).as_ref() == down.first());

@@ -36,7 +36,8 @@ impl Desk {
     pub(super) async fn stop_leaves_a_quorum(&mut self, id: u64, addr: &str) -> Judged {
         let key = (PartitionKind::Data, PartitionId(id));
         let before = self.state().moves.get(&key).cloned();
-        let verdict = self.order(&format!("/okToStop?addr={addr}&format=json")).await?;
+        let verdict =
+            self.order(&format!("/okToStop?keepWritable=false&addr={addr}&format=json")).await?;
         // The verdict may be about other hosts: a move that restarts removes its target and adds it again.
         if self.state().moves.get(&key) != before.as_ref() {
             return Ok(());

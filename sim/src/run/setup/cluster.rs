@@ -184,6 +184,11 @@ impl Cluster {
         self.inner.is_bare
     }
 
+    /// Some masters run a build from before raft was authenticated, so all have `protectionOff` set.
+    pub fn is_mixed(&self) -> bool {
+        self.inner.mixed
+    }
+
     pub fn fleet(&self) -> &Arc<Fleet> {
         &self.inner.fleet
     }
@@ -251,6 +256,7 @@ impl Cluster {
             "metaNodeReservedMem": "67108864", "enableSnapshot": true, "faultDomain": self.inner.domains,
             // Without the key, it depends on the meta nodes' responses whether a deletion waits.
             "enableDirectDeleteVol": true,
+            "protectionOff": self.inner.mixed,
         });
         let keys = config.as_object_mut().expect("an object");
         keys.extend(self.inner.config.clone());

@@ -205,6 +205,14 @@ impl Io for SimStream {
             self.net.abort(&mut state, self.id, self.side);
         }
     }
+
+    /// Operators and nodes work as if from the master's machine. Only strangers have addresses in 192.168.0.0/16.
+    fn is_privileged(&self) -> bool {
+        let peer = self.net.lock().conns.get(&self.id).map(|it| it.ends[0].addr.ip());
+        peer.is_some_and(
+            |it| !matches!(it, std::net::IpAddr::V4(ip) if ip.octets()[..2] == [192, 168]),
+        )
+    }
 }
 
 impl Drop for SimStream {

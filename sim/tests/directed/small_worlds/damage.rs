@@ -47,6 +47,7 @@ fn named(hosts: &[String], positions: &[usize]) -> Vec<String> {
 fn rot_in_any_block_of_any_replicas_is_known_exactly_until_it_is_overwritten() {
     let cases = all(|choose| (choose.subset(0..3), choose.one([0, 32 * PAGE, PAGES * PAGE - 1])));
     on_single_master(1, |it| async move {
+        it.stop_healing().await;
         let (fleet, partitions) = (it.cluster.fleet(), partitions(&it, cases.len()).await);
         for ((id, hosts), (rotten, offset)) in partitions.iter().zip(&cases) {
             (PAGES_AT_FIRST..PAGES).for_each(|_| assert!(fleet.append_to_open_file(*id, hosts)));
@@ -82,6 +83,7 @@ fn the_first_difference_in_an_extent_hides_no_later_one_of_another_replica() {
     let mut cases = all(|choose| choose.list(3, &[None, Some(0), Some(PAGE)]));
     cases.retain(|it| it.contains(&None));
     on_single_master(1, |it| async move {
+        it.stop_healing().await;
         let (fleet, partitions) = (it.cluster.fleet(), partitions(&it, cases.len()).await);
         for ((id, hosts), offsets) in partitions.iter().zip(&cases) {
             for (host, offset) in hosts.iter().zip(offsets) {

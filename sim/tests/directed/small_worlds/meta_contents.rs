@@ -74,6 +74,7 @@ fn a_scrub_names_the_first_item_that_a_replica_lacks_adds_or_changes() {
         (choose.one(0..3), choose.flag(), choose.list(3, &[None, Some(0o644), Some(0o600)]))
     });
     on_single_master(1, |it| async move {
+        it.stop_healing().await;
         let nodes = it.cluster.fleet().kinds().into_iter().filter(|it| it.0 == Kind::Meta);
         let served = BTreeMap::from_iter(nodes.map(|(_, addr)| (addr.clone(), serve(&it, &addr))));
         it.ask(&format!("/scrub/set?metaHttpPort={PORT}")).await;

@@ -76,6 +76,11 @@ impl OnPartition {
         done(&self.cluster, &self.env, &format!("{target}{format}")).await
     }
 
+    /// Leaves damaged and missing replicas to the test's operator.
+    pub async fn stop_healing(&self) {
+        self.ask("/autopilot/set?duty=heal&mode=advise&format=json").await;
+    }
+
     pub async fn pass(&self, secs: u32) {
         self.cluster.world().sleep(SEC * secs).await;
     }

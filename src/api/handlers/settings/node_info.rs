@@ -88,6 +88,7 @@ const NODE_INFO: &[(&str, Setter)] = &[
     ("decommissionDiskLimit", |c, t| read(t, |n: u64| c.set_disk_limit(n as u32))),
     ("dataMediaType", |c, t| read(t, |n: u64| c.legacy_data_media_type = MediaType(n as u32))),
     ("forbidWriteOpOfProtoVersion0", |c, t| read(t, |on| c.forbid_write_op_of_proto_ver0 = on)),
+    ("csiCapacityOff", |c, t| read(t, |on| c.csi_capacity_off = on)),
     ("flashReadFlowLimit", |c, t| read(t, |n| c.flash_read_flow_limit = n)),
     ("flashWriteFlowLimit", |c, t| read(t, |n| c.flash_write_flow_limit = n)),
     ("flashKeyFlowLimit", |c, t| read(t, |n| c.flash_key_flow_limit = n)),

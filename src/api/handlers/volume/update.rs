@@ -113,6 +113,9 @@ fn quota_of_class(p: &Params, v: &mut Volume) -> Result<(), ApiError> {
             v.capacity
         )));
     }
+    if !named && quota != 0 {
+        return Err(ApiError::no_key("quotaClass").more("quotaOfStorageClass needs its class"));
+    }
     if named {
         // A class that was added later has no entry until its quota is set.
         match v.quota_of_class.iter_mut().find(|limit| limit.storage_class == class) {

@@ -15,13 +15,16 @@ use serde_json::json;
 const OWN: [&str; 8] =
     ["name", "owner", "authKey", "capacity", "replicaNum", "zoneName", "dryRun", "clientIDKey"];
 
+/// Without this parameter, a capacity limits nothing.
+const ENFORCED: &str = "dpReadOnlyWhenVolFull";
+
 #[derive(Args)]
 pub struct Create {
     name: String,
     /// The user whose name clients mount it with.
     #[arg(long, value_name = "USER")]
     owner: String,
-    /// Such as 500G or 2T. A bare number is GiB.
+    /// Such as 500G or 2T. A bare number is GiB. A full volume takes no new data.
     #[arg(long, value_name = "SIZE", value_parser = arguments::gib)]
     capacity: u64,
     /// Replicas of each data partition.
@@ -106,6 +109,8 @@ impl Create {
         let spans = zones.as_ref().is_some_and(|it| it.contains(',')).then_some(true);
         let (request, options) =
             with_options(request.given("zoneName", zones).given("crossZone", &spans), option)?;
+        let is_chosen = options.contains(&format!("\n  {ENFORCED}: "));
+        let request = request.given(ENFORCED, &(!is_chosen).then_some(true));
         let zones = zones.as_ref().map(|it| format!("\n  zones: {it}")).unwrap_or_default();
         let change = ctl.preview(format!("Create volume {name}:\n  owner: {owner}\n  capacity: {}\n  replicas: {replicas}{zones}{options}", gib(*capacity)));
         change.send(request).await?;

@@ -5,6 +5,7 @@
 
 use crate::cli::stores::owner::Place;
 use cfs_master::config::Config;
+use cfs_master::env::private::make_entries_private;
 use cfs_master::env::rocks::write_portable;
 use cfs_master::model::key::APPLIED;
 use cfs_master::restore::Pairs;
@@ -57,7 +58,9 @@ pub(super) fn is_retired(go_store: &Path) -> Result<bool, String> {
     Ok(current(go_store)?.starts_with(RETIRED))
 }
 
-pub(super) fn retire(go_store: &Path) -> Result<(), String> {
+pub(super) fn retire(go: &Config) -> Result<(), String> {
+    let go_store = &go.store_dir;
+    [go_store, &go.wal_dir].into_iter().for_each(|it| make_entries_private(it));
     set_current(go_store, &format!("{RETIRED}{}", current(go_store)?.trim_end()))
 }
 

@@ -191,7 +191,7 @@ async fn import(site: &Site) -> Result<(), String> {
     directories::remove_store(new)?;
     // The group forms only when every Go master's address has been taken over, so none is left to look for.
     let filled = fill(&site.new, &store, &full(go), applied, imported()).await;
-    if let Err(why) = filled.and_then(|()| directories::retire(go)) {
+    if let Err(why) = filled.and_then(|()| directories::retire(&site.go)) {
         // On a full disk, the Go master needs that space to start again.
         if !is_retired(go)? {
             directories::remove_store(new)?;

@@ -1,13 +1,17 @@
 //! The two configurations of a machine: the Go master's, and the one derived from it.
 
-use super::directories::{at, write_atomically};
+use super::directories::{at, is_retired, write_atomically};
 use crate::cli::config_file::{keys, parse, read_text};
 use crate::cli::stores::owner::Place;
 use cfs_master::config::Config;
+use cfs_master::env::private::make_entries_private;
 use serde_json::json;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+
+/// The end of the name of a derived directory.
+const OWN: &str = "cfs-master";
 
 pub(super) struct Site {
     pub go: Config,
@@ -71,5 +75,18 @@ fn on_disk_of(dir: &Path) -> Result<String, String> {
     })?;
     let device = |it: &Path| fs::metadata(it).map(|it| it.dev()).ok();
     let separator = if dir.parent().and_then(device) == device(&dir) { '.' } else { '/' };
-    Ok(format!("{}{separator}cfs-master", dir.display()))
+    Ok(format!("{}{separator}{OWN}", dir.display()))
+}
+
+/// The Go master's directory from which [`on_disk_of`] has derived this one.
+fn derived_from(dir: &Path) -> Option<&Path> {
+    dir.to_str()?.strip_suffix(OWN)?.strip_suffix(['.', '/']).map(Path::new)
+}
+
+/// The store and the raft log of a retired Go master have all keys of that time.
+pub fn close_retired_directories(config: &Config) {
+    if derived_from(&config.store_dir).is_some_and(|it| is_retired(it) == Ok(true)) {
+        let retired = [&config.store_dir, &config.wal_dir].map(|it| derived_from(it));
+        retired.into_iter().flatten().for_each(make_entries_private);
+    }
 }

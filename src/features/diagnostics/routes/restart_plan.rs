@@ -108,7 +108,7 @@ fn step(cluster: &Cluster<'_>, members: &[MasterView], processes: Vec<Process>) 
         masters_blocked: !Quorum::new(left, voters).holds(),
         without_quorum: volumes(false),
         stalling: volumes(true),
-        unwritable: beyond_help(cluster, &stopping),
+        unwritable: beyond_help(cluster, &stopping, &stopping),
         processes,
     }
 }

@@ -6,9 +6,12 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::features::diagnostics::rules::stops;
 use crate::features::diagnostics::rules::takers::{beyond_help, takers};
-use crate::features::diagnostics::run;
+use crate::features::diagnostics::run::{self, approvals};
 use crate::features::diagnostics::views::{BlockedView, RestartView, StopView, voters_without};
 use crate::master::masters::silent_from_now;
+use crate::model::QuietKind;
+use crate::mutants::mutant;
+use crate::plan::maintenance::{STOP_RESERVED_SECS, announced};
 use crate::plan::writes::with_unknown_host;
 use crate::state::State;
 use crate::wire::reply::{ApiError, printable};
@@ -17,8 +20,42 @@ use cfs_master_base::quorum::Quorum;
 /// `/okToStop`: of several addresses, separated by commas, and a rack or zone, all at the same time.
 pub async fn ok_to_stop(ctx: Ctx) -> Result<Reply, ApiError> {
     let addrs = named::selected(&ctx, "addr", Among::StorageAndMasters).await?;
-    let view = may_stop(&ctx, &addrs).await?;
+    let p = ctx.form()?;
+    let reserves = p.bool_val_or("reserve", false)? && ctx.master.mirror.get().is_none();
+    let is_waiting = p.bool_val_or("waiting", false)?;
+    // Whoever waits for a node after its restart does not mean to stop it again.
+    let is_wanted =
+        |view: &StopView| reserves && view.ok && !(is_waiting && have_restarted(&ctx, &addrs));
+    let view = approve(&ctx, &addrs, is_wanted).await?;
     ctx.verdict(&view, view.text())
+}
+
+fn have_restarted(ctx: &Ctx, addrs: &[String]) -> bool {
+    let (state, now) = (ctx.master.state(), ctx.master.env.wall().secs());
+    addrs.iter().all(|addr| {
+        let stop =
+            state.quiets.get(&(QuietKind::Node, addr.clone())).and_then(|it| it.stop.as_ref());
+        stop.is_some_and(|it| it.has_restarted && it.until > now)
+    })
+}
+
+/// Judges a stop, and reserves it if the verdict `is_wanted`. Judges again if another was approved meanwhile.
+async fn approve(
+    ctx: &Ctx,
+    addrs: &[String],
+    is_wanted: impl Fn(&StopView) -> bool,
+) -> Result<StopView, ApiError> {
+    loop {
+        approvals::end_restarted(&ctx.master).await;
+        let seen = approvals::reserved(&ctx.master);
+        let view = may_stop(ctx, addrs).await?;
+        if !is_wanted(&view) {
+            return Ok(view);
+        }
+        if approvals::reserve(&ctx.master, addrs, &seen).await? {
+            return Ok(StopView { reserved_secs: STOP_RESERVED_SECS, ..view });
+        }
+    }
 }
 
 /// `/prepareRestart`: if the nodes may stop, steers clients away and moves raft leaders off them.
@@ -30,18 +67,22 @@ pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, ApiError> {
     if nodes.is_empty() {
         return Err(ApiError::param(format!("no storage node has the address {:?}", addrs[0])));
     }
-    let mut view = RestartView { ok: false, led: 0, leads: 0, stop: may_stop(&ctx, &addrs).await? };
     // A refusal that no preparation can lift changes nothing.
-    if view.stop.ok
-        || (view.stop.keeps_quorums() && look(&ctx, |it| beyond_help(it, &nodes).is_empty()))
-    {
+    let can_be_prepared = |it: &StopView| {
+        let gone = Vec::from_iter(it.announced.iter().map(String::as_str).chain(nodes.clone()));
+        it.ok || (it.keeps_quorums() && look(&ctx, |it| beyond_help(it, &nodes, &gone).is_empty()))
+    };
+    let stop = approve(&ctx, &addrs, can_be_prepared).await?;
+    let reserved_secs = stop.reserved_secs;
+    let mut view = RestartView { ok: false, led: 0, leads: 0, stop };
+    if reserved_secs > 0 {
         run::note_restart(&ctx.master).await?;
         run::steering::withdraw(&ctx.master, &nodes).await;
         if !view.stop.ok {
             view.stop = may_stop(&ctx, &addrs).await?;
         }
     }
-    if view.stop.ok {
+    if view.stop.ok && reserved_secs > 0 {
         let relieved = nodes.into_iter().map(|addr| run::relieve_of_leaders(&ctx.master, addr));
         for (led, leads) in futures::future::join_all(relieved).await {
             (view.led, view.leads) = (view.led + led, view.leads + leads);
@@ -49,6 +90,7 @@ pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, ApiError> {
         view.stop = may_stop(&ctx, &addrs).await?;
         view.ok = view.stop.ok && view.leads == 0;
     }
+    view.stop.reserved_secs = reserved_secs;
     ctx.verdict(&view, view.text())
 }
 
@@ -57,15 +99,20 @@ fn is_node(state: &State, addr: &str) -> bool {
 }
 
 async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
-    let (master, keeps_writable) = (&ctx.master, ctx.form()?.bool_val_or("keepWritable", false)?);
+    let (master, keeps_writable) = (&ctx.master, ctx.form()?.bool_val_or("keepWritable", true)?);
     let pairs_may_stall = ctx.form()?.bool_val_or("allowStalls", false)?;
     let stopping: Vec<&str> = addrs.iter().map(String::as_str).collect();
+    let announced =
+        look(ctx, |it| Vec::from_iter(announced(it, &stopping).into_iter().map(str::to_owned)));
+    let mut reserved = Vec::from_iter(announced.iter().map(String::as_str));
+    reserved.retain(|_| !mutant!("an approved stop reserves nothing"));
     let has_master = master.members().iter().any(|it| addrs.contains(&it.addr));
     let masters = async { if has_master { silent_from_now(master).await } else { Vec::new() } };
     let (failed, silent_masters) =
-        futures::future::join(run::hear_witnesses(master, &stopping), masters).await;
+        futures::future::join(run::hear_witnesses(master, &stopping, &reserved), masters).await;
     let down = failed.keys().map(|(_, addr)| addr).chain(&silent_masters).map(String::as_str);
-    let down: Vec<&str> = down.filter(|addr| !stopping.contains(addr)).collect();
+    let down: Vec<&str> =
+        down.filter(|addr| !stopping.contains(addr)).chain(reserved.clone()).collect();
     let gone = [&stopping[..], &down].concat();
 
     let (moment, reports) = (master.moment(), master.reports());
@@ -116,6 +163,8 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
         alone,
         others: if ok { stops::others(&cluster, &gone) } else { Vec::new() },
         unwritable,
+        announced: announced.clone(),
+        reserved_secs: 0,
         starting: silent.chain(loading).chain(refreshing).chain(moved).collect(),
     })
 }

@@ -81,11 +81,15 @@ impl<'a> Taker<'a> {
 }
 
 /// The volumes whose writes would fail even after these nodes are withdrawn, and clients have refreshed.
-pub(crate) fn beyond_help(cluster: &Cluster<'_>, stopping: &[&str]) -> BTreeSet<String> {
+pub(crate) fn beyond_help(
+    cluster: &Cluster<'_>,
+    stopping: &[&str],
+    gone: &[&str],
+) -> BTreeSet<String> {
     let mut reports = cluster.reports.clone();
-    stopping.iter().for_each(|addr| reports.withdrawals.add_node(addr, cluster.now));
+    gone.iter().for_each(|addr| reports.withdrawals.add_node(addr, cluster.now));
     let cluster = &Cluster { reports: &reports, ..*cluster };
-    let all = takers(cluster, stopping, stopping).into_iter();
+    let all = takers(cluster, stopping, gone).into_iter();
     all.filter(|it| matches!(it.outlook, Outlook::Nowhere) && it.to_create(cluster).is_none())
         .map(|it| it.volume.name.clone())
         .collect()

@@ -3,6 +3,7 @@
 use crate::features::diagnostics::rules::takers::takers;
 use crate::master::Master;
 use crate::master::partitions::create_data_partitions;
+use crate::plan::maintenance::announced;
 use crate::plan::steering::OTHERS_MIN;
 use futures::{StreamExt, stream};
 
@@ -24,7 +25,10 @@ pub(crate) async fn withdraw(master: &Master, stopping: &[&str]) {
     let wanted = {
         let reports = master.reports();
         let cluster = moment.view(&reports);
-        let all = takers(&cluster, stopping, stopping).into_iter();
+        let gone = Vec::from_iter(
+            announced(&cluster, stopping).into_iter().chain(stopping.iter().copied()),
+        );
+        let all = takers(&cluster, stopping, &gone).into_iter();
         Vec::from_iter(
             all.filter_map(|it| Some((it.volume.id, it.to_create(&cluster)?))).take(VOLUMES_MAX),
         )

@@ -18,9 +18,11 @@ use std::net::Ipv4Addr;
 pub const ROUTES: &[Route] = &[
     open("/flashNode/add", GET_POST, Leader, Change, Node, "register a flash node")
         .reads(&[must("addr", Text), may("zoneName", Text), may("version", Text)])
+        .registers(NewNode::Helper)
         .to(&add),
     open("/flashNode/set", GET_POST, Leader, Change, Operator, "enable or disable a flash node")
         .reads(&[must("addr", Text), may("enable", Bool), may("workRole", Text)])
+        .disables_node()
         .to(&set),
     open("/flashNode/remove", GET_POST, Leader, Change, Operator, "remove a flash node")
         .reads(&[must("addr", Text)])

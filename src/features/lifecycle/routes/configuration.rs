@@ -45,6 +45,7 @@ pub const ROUTES: &[Route] = &[
         "Rules.Transition.FromPoolId",
         "Rules.Transition.ToPoolId",
     ])
+    .called_by(&[Program::ObjectNode])
     .to(&set),
     open("/s3/getLifecycle", GET_POST, Leader, Read, Reader, "get the lifecycle rules of a volume")
         .reads(&[must("name", Text)])
@@ -58,6 +59,7 @@ pub const ROUTES: &[Route] = &[
         "delete the lifecycle rules of a volume",
     )
     .reads(&[must("name", Text)])
+    .called_by(&[Program::ObjectNode])
     .to(&delete),
 ];
 

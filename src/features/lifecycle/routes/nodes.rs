@@ -15,6 +15,7 @@ use crate::wire::reply::ApiError;
 pub const ROUTES: &[Route] = &[
     open("/lcNode/add", GET_POST, Leader, Change, Node, "register a lifecycle node")
         .reads(&[must("addr", Text)])
+        .registers(NewNode::Helper)
         .to(&add),
     open(
         "/admin/lcnode",

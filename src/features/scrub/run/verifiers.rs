@@ -7,7 +7,7 @@ use crate::wire::reply::ApiError;
 
 /// Port 0 disables them. The key is made once, and kept unless a new one is asked for.
 pub async fn set(master: &Master, actor: &str, port: u16, new_key: bool) -> Result<(), ApiError> {
-    let key = random_secret(master);
+    let key = random_secret(&master.env);
     let changed = super::change(master, actor, |_, scrub| {
         scrub.extra.edit(|it: &mut Reading| {
             it.verifier_port = port;

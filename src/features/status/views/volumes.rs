@@ -31,6 +31,9 @@ pub struct VolumeRow {
     pub degraded: usize,
     /// Data partitions that are moving, or do not have the volume's replica count yet.
     pub changing: usize,
+    /// Its directory quotas have no effect.
+    #[serde(default)]
+    pub quotas_off: bool,
 }
 
 impl VolumeRow {
@@ -69,6 +72,7 @@ impl VolumeRow {
             meta_partitions: state.meta_partitions_of_volume(volume.id).count(),
             degraded,
             changing: changing.count(),
+            quotas_off: !volume.enable_quota,
         }
     }
 }

@@ -2,10 +2,13 @@
 
 use super::Summary;
 use crate::features::status::rules::growth::{Growth, usage};
+use crate::model::ApprovedStop;
 use crate::model::PartitionKind;
 use crate::plan::capacity::Verdict;
 use crate::plan::cluster::Cluster;
+use crate::plan::maintenance::approved_stops;
 use crate::plan::reports::sum;
+use crate::state::State;
 use crate::view::capacity::RoomView;
 use crate::view::units::age;
 use serde::{Deserialize, Serialize};
@@ -93,10 +96,30 @@ pub struct Outlook {
     pub memory_forecast: String,
     /// Of each zone and medium.
     pub room: Vec<RoomView>,
+    /// The mode of access control, and what comes next.
+    #[serde(default)]
+    pub access: String,
+    #[serde(default)]
+    pub approved_stops: Vec<StopRow>,
+}
+
+/// A node or master that an operator may stop at any moment.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct StopRow {
+    pub addr: String,
+    pub by: String,
+    /// Unix seconds.
+    pub until: i64,
 }
 
 impl Outlook {
-    pub(crate) fn of(summary: Summary, zones: &[ZoneRow]) -> Self {
+    pub(crate) fn of(summary: Summary, zones: &[ZoneRow], state: &State, access: String) -> Self {
+        let stop_row = |(addr, it): (&str, &ApprovedStop)| StopRow {
+            addr: addr.to_owned(),
+            by: it.by.clone(),
+            until: it.until,
+        };
         let forecast = |of: fn(&ZoneRow) -> &Pool| {
             let measured = zones.iter().filter(|it| of(it).measured_secs > 0);
             let Some(zone) = measured.min_by_key(|it| of(it).full_in_secs.unwrap_or(u64::MAX))
@@ -110,6 +133,8 @@ impl Outlook {
         };
         let reserved = sum(zones.iter().map(|it| it.space.reserved));
         Self {
+            access,
+            approved_stops: approved_stops(state, summary.at).map(stop_row).collect(),
             summary,
             reserved,
             space_forecast: forecast(|it| &it.space),
@@ -135,7 +160,12 @@ mod tests {
             });
             growth.sample(&world.view());
         }
-        let it = Outlook::of(Summary::default(), &ZoneRow::all(&world.view(), &growth));
+        let it = Outlook::of(
+            Summary::default(),
+            &ZoneRow::all(&world.view(), &growth),
+            &world.state,
+            String::new(),
+        );
         assert!(
             it.space_forecast.ends_with("is full in 40 days, at the rate of the last 40 h"),
             "{it:?}"

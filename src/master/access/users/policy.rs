@@ -86,6 +86,26 @@ pub(super) fn is_understood(text: &str) -> bool {
     is_known(text) && matches!(builtin, None | Some(Some("Writable" | "ReadOnly")))
 }
 
+/// Whether object nodes have an action of this name, in any case.
+pub fn is_s3_action(name: &str) -> bool {
+    OSS_ACTIONS.iter().any(|it| it.eq_ignore_ascii_case(name))
+}
+
+/// The directory of a permission such as `perm:builtin:/public:ReadOnly`.
+fn path(text: &str) -> Option<&str> {
+    Some(text.strip_prefix("perm:builtin:")?.rsplit_once(':')?.0)
+}
+
+/// An object node ignores the path, and grants the whole volume.
+pub(super) fn is_limited_to_path(text: &str) -> bool {
+    path(text).is_some_and(|it| !it.trim_matches('/').is_empty())
+}
+
+/// A mount splits the path there, and takes an empty part for the root.
+pub(super) fn has_colon_in_path(text: &str) -> bool {
+    path(text).is_some_and(|it| it.contains(':'))
+}
+
 /// Whether v3.5.3 keeps a permission text.
 pub fn is_known(text: &str) -> bool {
     match text.split_once(':') {

@@ -1,0 +1,86 @@
+//! `cfs-master ctl connect`: a token for a program, in the form that its configuration takes.
+
+use super::request::to;
+use super::{Ctl, Outcome};
+use cfs_master::features::status::views::Summary;
+use cfs_master::model::Role;
+use clap::{Args, ValueEnum};
+use serde_json::json;
+
+#[derive(Args)]
+pub struct Connect {
+    program: Program,
+    /// Name of the new token. The default is the program's.
+    #[arg(long)]
+    name: Option<String>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Program {
+    CfsCli,
+    Objectnode,
+    /// A mount with an access key. One with the owner's name needs no token.
+    Mount,
+    Csi,
+    Dashboard,
+    Prometheus,
+}
+
+impl Program {
+    fn role(self) -> Role {
+        match self {
+            Self::CfsCli | Self::Dashboard => Role::Admin,
+            Self::Objectnode | Self::Csi => Role::ObjectNode,
+            Self::Mount => Role::Node,
+            Self::Prometheus => Role::Reader,
+        }
+    }
+
+    /// What to put where. CubeFS programs send the `NAME:SECRET@` of an address as their credential.
+    fn settings(self, token: &str, masters: &[String]) -> String {
+        let credential = token.replacen('.', ":", 1);
+        let addrs = Vec::from_iter(masters.iter().map(|it| format!("{credential}@{it}")));
+        let list = addrs.join(",");
+        match self {
+            Self::CfsCli => {
+                format!("# ~/.cfs-cli.json, with mode 600\n{}", json!({"masterAddr": addrs}))
+            }
+            Self::Objectnode => {
+                format!("# In the object node's configuration\n\"masterAddr\": {}", json!(addrs))
+            }
+            Self::Mount => {
+                format!("# In the client's configuration\n\"masterAddr\": {}", json!(list))
+            }
+            Self::Csi => {
+                format!("# In the parameters of the StorageClass\nmasterAddr: {}", json!(list))
+            }
+            Self::Dashboard => format!(
+                "# As the cluster's master addresses in cubefs-dashboard\n{}",
+                addrs.join("\n")
+            ),
+            Self::Prometheus => format!(
+                "# In scrape_configs\n- job_name: cfs-master\n  authorization: {}\n  static_configs: {}",
+                json!({"credentials": token}),
+                json!([{"targets": masters}])
+            ),
+        }
+    }
+}
+
+impl Connect {
+    pub async fn run(&self, ctl: &Ctl) -> Outcome {
+        let program = self.program.to_possible_value().expect("none is hidden");
+        let (name, role) =
+            (self.name.as_deref().unwrap_or(program.get_name()), self.program.role().text());
+        let masters = ctl.read::<Summary>(to("/status")).await?.masters;
+        let masters = Vec::from_iter(masters.into_iter().map(|it| it.addr));
+        let mut change = ctl.preview(format!(
+            "Create the token {name} with the {role} role. It is shown only now."
+        ));
+        let request = to("/right/grant").with("token", name).with("role", role);
+        let Some(token) = change.send(request).await? else { return change.previewed() };
+        let token = token.trim();
+        change.data = json!({"Token": token, "Masters": masters});
+        change.done(self.program.settings(token, &masters))
+    }
+}
