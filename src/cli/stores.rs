@@ -1,6 +1,7 @@
 //! Commands on stores and backups.
 
 mod backup;
+mod condemned;
 mod export;
 mod import;
 mod owner;

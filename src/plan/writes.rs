@@ -16,6 +16,7 @@ use crate::mutants::mutant;
 use crate::partition::has_unheard_hosts;
 use crate::reports::arrivals::CLIENTS_KNOW_AFTER;
 use crate::reports::lag::PROLONGED_MAX;
+use crate::state::State;
 use crate::steering::is_avoided;
 use crate::volume::{Facts, is_writable_soon};
 use crate::waits::Reason;
@@ -38,6 +39,11 @@ pub(crate) fn has_main_class(cluster: &Cluster<'_>, dp: &DataPartition) -> bool 
         .filter(|it| it.is_replica())
         .is_none_or(|it| it.media_type() == dp.effective_media_type(legacy))
         || mutant!("clients write to any storage class")
+}
+
+/// Nodes refuse the writes of clients before v3.5.0.
+pub fn refuses_old_clients(state: &State, volume: &Volume) -> bool {
+    volume.forbid_write_op_of_proto_ver0 || state.settings.forbid_write_op_of_proto_ver0
 }
 
 /// A client with a current view can write to the partition.

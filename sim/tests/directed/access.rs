@@ -1,7 +1,7 @@
 //! What callers without a credential can do in a cluster that nobody has configured.
 
-use crate::support::led;
 use crate::support::partition::{AGED, OnPartition, on_partition, on_single_master};
+use crate::support::{led, reply};
 use ::http::Method;
 use cfs_master::api::auth_key;
 use cfs_master::env::Env;
@@ -92,11 +92,9 @@ fn a_stranger_can_mount_and_nothing_else() {
         let view =
             stranger.get(&format!("/client/vol?name=vol1&authKey={}", auth_key("alice"))).await;
         assert_eq!(view["code"], 0);
-        assert!(
-            !view.to_string().contains(
-                &led(&it.cluster).await.1.volumes.values().next().unwrap().oss_secret_key
-            )
-        );
+        let state = led(&it.cluster).await.1;
+        let secret = &state.volume_by_name("vol1").unwrap().oss_secret_key;
+        assert!(!view.to_string().contains(secret), "a key is served");
         stranger.get("/s3/qos/get").await;
         for target in [
             "/user/list",
@@ -148,6 +146,8 @@ fn an_upgraded_cluster_keeps_its_programs_and_shuts_out_the_rest() {
         assert_eq!(script.code(&format!("{BUCKET}new")).await, NO_PERMISSION);
         let report = json!({"OpCode": 99, "OperatorAddr": it.hosts().await[0]}).to_string();
         assert_eq!(cli.post("/dataNode/response", report).await["code"], NO_PERMISSION);
+        let early = reply(&it.cluster, &it.env, "/protection/set?mode=standard").await;
+        assert!(early["msg"].as_str().unwrap().contains("every object node"), "{early}");
         it.pass(300).await;
         assert_eq!([gateway.code("/s3/qos/get").await, cli.code("/s3/qos/get").await], [0, 0]);
         end_the_week(&it).await;

@@ -106,6 +106,8 @@ fn a_node_gets_no_replica_while_a_deletion_is_in_flight() {
         let hosts = it.hosts().await;
         let spare = fleet.addrs().into_iter().find(|it| *it != old && !hosts.contains(it)).unwrap();
         it.ask(&format!("/admin/setNodeRdOnly?addr={spare}&nodeType=2&rdOnly=true")).await;
+        // It may be the last writable one now, and would wait for that.
+        it.ask(&format!("/admin/setDpRdOnly?id={}&rdOnly=true", it.id)).await;
         it.decommission("").await;
         it.pass(50).await;
         assert!(fleet.is_late());

@@ -58,8 +58,8 @@ pub async fn tolerates(ctx: &Ctx, state: &State) -> bool {
     let Some(program) = all.find(|it| passes_for(ctx, state, *it)) else { return false };
     let is_telling = match program {
         Program::Mount => state.access_keys.contains_key(&ctx.glimpse("ak")),
-        // `cfs-cli` creates and deletes volumes too. Object nodes are known by their polls.
-        Program::ObjectNode => false,
+        // `cfs-cli` creates and deletes volumes too, but looks up no key.
+        Program::ObjectNode => ctx.asker.is_known_as(state, Program::Mount),
         // See `check_reporter`.
         Program::Node => false,
         Program::Csi => true,
@@ -146,7 +146,11 @@ pub async fn note_object_node(ctx: &Ctx) {
     if is_learning || ctx.gets(Role::Node, "") {
         stages::note_object_node(&ctx.master, ctx.asker.identity()).await;
     }
-    if is_learning && ctx.service.guard.polls_regularly(&ctx.asker.addr, ctx.master.env.now()) {
+    let is_proven = || {
+        ctx.asker.is_known_as(&state, Program::Mount)
+            || ctx.service.guard.polls_regularly(&ctx.asker.addr, ctx.master.env.now())
+    };
+    if is_learning && is_proven() {
         stages::learn(&ctx.master, &ctx.asker.addr, Program::ObjectNode).await;
     }
 }

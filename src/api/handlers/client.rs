@@ -14,6 +14,7 @@ use crate::master::mounts;
 use crate::model::{Volume, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::local_clients::{self, LastSeen};
+use crate::plan::writes::refuses_old_clients;
 use crate::view::volume::VolStatInfo;
 use crate::wire::reply::{ApiError, errors};
 
@@ -153,8 +154,7 @@ pub async fn volume_stat(ctx: Ctx) -> Result<Reply, ApiError> {
 
 /// A client before v3.5.0 does not report the writes that nodes refuse it. Without this response it does not mount.
 fn refuse_old_client(ctx: &Ctx, p: &Params, volume: &Volume) -> Result<(), ApiError> {
-    let is_refused_by_nodes = volume.forbid_write_op_of_proto_ver0
-        || ctx.master.state().settings.forbid_write_op_of_proto_ver0;
+    let is_refused_by_nodes = refuses_old_clients(&ctx.master.state(), volume);
     match is_refused_by_nodes && !p.names("clientVer") && !mutant!("an old client may mount") {
         true => {
             Err(ApiError::param("this client is too old for the volume, and would lose writes")

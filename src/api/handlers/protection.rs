@@ -174,6 +174,11 @@ pub async fn protect(ctx: Ctx) -> Result<Reply, ApiError> {
         )
         .more("retry with a token that has the admin role"));
     }
+    let ends_learning = mode == Mode::Standard && state.access_mode() == Mode::Learn;
+    if ends_learning && !force && !stages::has_heard_all(&ctx.master) {
+        return Err(ApiError::param("this leader may not have heard every object node yet")
+            .more("wait until it has led for 11 minutes, or repeat the ctl command with --force"));
+    }
     if mode >= Mode::Standard && !force {
         silences_no_node(&ctx, &after)?;
     }

@@ -5,7 +5,7 @@ use crate::api::auth::AuthNodes;
 use crate::api::guard::{self, Principal};
 use crate::api::programs;
 use crate::api::request::Ctx;
-use crate::api::route::{Effect, Route, TICKET};
+use crate::api::route::{Route, TICKET};
 use crate::model::{Mode, Role};
 use crate::mutants::mutant;
 use crate::state::State;
@@ -59,7 +59,7 @@ impl Service {
         let volume = (role == Role::Owner).then(|| ctx.volume()).flatten().unwrap_or_default();
         // What a reader may report is for mounts, and no page's to send.
         let is_report_by_page =
-            ctx.asker.is_browser && role == Role::Reader && ctx.route.effect != Effect::Read;
+            ctx.asker.is_browser && role == Role::Reader && !ctx.route.may_only_read;
         let role = if is_report_by_page { Role::Node } else { role };
         let may = ctx.asker.may(state, role, &volume) || programs::disables_itself(ctx);
         // A credential stands in for a ticket in every mode, and an address in those that an operator has chosen.

@@ -18,7 +18,7 @@ pub enum Command {
     #[command(after_help = example!("protect warn"))]
     Protect {
         mode: Option<Mode>,
-        /// Enforce access control even if storage nodes would be denied.
+        /// Set the mode even if storage nodes or object nodes may be denied.
         #[arg(long, requires = "mode")]
         force: bool,
     },

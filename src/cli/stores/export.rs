@@ -1,7 +1,8 @@
 //! `cfs-master export`.
 
+use super::condemned;
 use super::owner::Place;
-use super::source::Source;
+use super::source::{Source, state_of};
 use super::target::is_empty;
 use cfs_master::env::rocks::write_portable;
 use cfs_master::model::{Key, Mode, Protection, Record, Survey};
@@ -18,7 +19,7 @@ pub struct Export {
     /// Output directory. Each Go master needs a copy of it as its storeDir, and an empty walDir.
     #[arg(long, value_name = "STORE_DIR")]
     to_go: PathBuf,
-    /// Export even if the metadata may be out of date, as in a backup or an unfinished restore.
+    /// Export even if the metadata may be out of date, as in a backup or an unfinished restore, or some replicas are condemned.
     #[arg(long)]
     force: bool,
 }
@@ -43,6 +44,7 @@ impl Export {
                 next start and delete them after 7 days. Export the storeDir of a stopped master instead, after restore and \
                 adopt if necessary, or use --force to export anyway".to_owned());
         }
+        condemned::refuse(&state_of(&*source.records)?, self.force)?;
         let protection =
             stored(Key::Protection)?.and_then(|it| Protection::decode(&Key::Protection, &it).ok());
         let mut records = restore::for_go(&*source.records).map_err(|why| why.to_string())?;

@@ -46,7 +46,8 @@ pub struct Takeover {
     #[arg(long, conflicts_with = "back")]
     allow_old_nodes: bool,
     /// Continue although a disk seems too small, a master is unreachable, or the store differs from what the Go leader serves.
-    #[arg(long, conflicts_with = "back")]
+    /// With --back: although some replicas are condemned.
+    #[arg(long)]
     force: bool,
     /// Where the waiting commands see each other; the same on all masters. The default is the port above both raft ports.
     #[arg(long, value_name = "PORT", conflicts_with = "back", value_parser = clap::value_parser!(u16).range(1..))]
@@ -73,7 +74,7 @@ impl Takeover {
         }
         match (self.check, self.back) {
             (true, _) => check::rehearse(&site, overrides).await.map(|()| None),
-            (_, true) => back::roll_back(&site, &self.without).await.map(|()| None),
+            (_, true) => back::roll_back(&site, &self.without, self.force).await.map(|()| None),
             _ => forward::take_over(site, overrides).await.map(Some),
         }
     }

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 /// How long a cluster learns: programs that are restarted weekly are seen too.
 pub const LEARNS_FOR_SECS: i64 = 7 * 86_400;
-/// Only a leader of this age ends the learning. It has heard every object node, whatever the wall clock says.
+/// Every object node has polled twice within this time.
 const HEARD_ALL_AFTER: Duration = Duration::from_secs(660);
 
 /// Part of a leader's first transaction. Sets the stage of a cluster that has none.
@@ -50,14 +50,18 @@ pub fn is_being_set_up(state: &State) -> bool {
     state.volumes.is_empty() && state.users.keys().all(|id| id == "root")
 }
 
+/// This leader has had the time to learn every object node that runs.
+pub fn has_heard_all(master: &Master) -> bool {
+    master.env.now().0 - master.live().reports.since() >= HEARD_ALL_AFTER
+}
+
 /// Ends the stages whose time is over.
 pub(crate) async fn advance(master: &Master) {
     let (state, wall) = (master.state(), master.env.wall().secs());
     let Some(record) = &state.protection else { return };
-    let has_heard_all = || master.env.now().0 - master.live().reports.since() >= HEARD_ALL_AFTER;
     let is_due = match record.stage {
         Stage::Learning => {
-            record.learns_until != 0 && wall >= record.learns_until && has_heard_all()
+            record.learns_until != 0 && wall >= record.learns_until && has_heard_all(master)
         }
         stage => stage == Stage::AwaitsCsi,
     };

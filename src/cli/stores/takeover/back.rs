@@ -6,6 +6,7 @@ use super::offers::{self, Key, Offer};
 use super::site::Site;
 use super::{Awaited, GO_RESPONDS_WITHIN, once_stopped};
 use crate::cli::preflight::ROLLED_BACK;
+use crate::cli::stores::condemned;
 use crate::cli::stores::source::state_of;
 use bytes::Bytes;
 use cfs_master::env::rocks::StoppedStore;
@@ -33,7 +34,7 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(100);
 const LINGERS_FOR: Duration = Duration::from_secs(1);
 const DONE: &str = "The Go master can start on its directories.";
 
-pub(super) async fn roll_back(site: &Site, lost: &[String]) -> Result<(), String> {
+pub(super) async fn roll_back(site: &Site, lost: &[String], is_forced: bool) -> Result<(), String> {
     let others = others_without(site, lost)?;
     let (go, new) = (&site.go.store_dir, &site.new.store_dir);
     let _lock = directories::lock(go)?;
@@ -63,6 +64,7 @@ pub(super) async fn roll_back(site: &Site, lost: &[String]) -> Result<(), String
     println!("Waiting for this machine's cfs-master to stop.");
     let store = once_stopped(new).await?;
     let state = state_of(&store)?;
+    condemned::refuse(&state, is_forced)?;
     let env = start::secure(production(), &site.new)
         .map_err(|why| why.to_string())?
         .toward(Whom::Masters);
@@ -71,7 +73,6 @@ pub(super) async fn roll_back(site: &Site, lost: &[String]) -> Result<(), String
     let listener =
         env.network.listen(addr).await.map_err(|why| format!("cannot listen on {addr}: {why}"))?;
     tokio::spawn(offers::serve(listener, own.subscribe(), key));
-    warn_of_damage(&state);
     let agreed = agree(&env, site, &others, &own, key).await;
     sleep(LINGERS_FOR).await;
     match agreed? {
@@ -88,19 +89,6 @@ pub(super) async fn roll_back(site: &Site, lost: &[String]) -> Result<(), String
     }
     println!("{DONE}");
     Ok(())
-}
-
-/// The findings are not among the Go masters' records, so this is their last trace.
-fn warn_of_damage(state: &State) {
-    for (id, damage) in &state.damage {
-        let certain = damage.findings.iter().filter(|it| it.certain);
-        for node in BTreeSet::from_iter(certain.flat_map(|it| &it.nodes)) {
-            let node = printable(node);
-            println!(
-                "warning: the replica of data partition {id} on {node} is damaged, and Go masters do not hide it from clients: cfs-cli datapartition decommission {node} {id}"
-            );
-        }
-    }
 }
 
 fn others_without<'a>(site: &'a Site, lost: &[String]) -> Result<Vec<&'a String>, String> {

@@ -7,6 +7,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::margin::Margins;
 use crate::plan::partition::Found;
 use crate::plan::volume::{Facts, used_bytes};
+use crate::plan::writes::refuses_old_clients;
 use crate::plan::writes::takes_new_data;
 use crate::wire::reply::abridged;
 
@@ -125,7 +126,7 @@ pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -
 pub(crate) fn old_clients(cluster: &Cluster<'_>, names: &[String]) -> Option<Symptom> {
     let volume = |name: &str| cluster.state.volume_by_name(name.split(' ').next()?);
     let refused = names.iter().filter(|it| {
-        volume(it).is_some_and(|it| it.forbid_write_op_of_proto_ver0 && !it.is_deleted())
+        volume(it).is_some_and(|it| refuses_old_clients(cluster.state, it) && !it.is_deleted())
     });
     Cases::of(refused).problem(
         "VOLUME_OLD_CLIENT",
