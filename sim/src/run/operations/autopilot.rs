@@ -76,7 +76,7 @@ impl Desk {
 
     /// A node dies, alone or with a reason to doubt that.
     pub(super) async fn heal_node(&mut self) -> Judged {
-        self.pilot("set?wait=1m").await?;
+        self.pilot("set?duty=heal&mode=advise&wait=1m").await?;
         let kind = *self.stream.pick(&[Kind::Data, Kind::Data, Kind::Meta]);
         let (addr, other) = (self.any_host(kind).addr, self.any_host(kind).addr);
         let addr = if self.healable_on(&addr) > 0 { addr } else { return Ok(()) };
@@ -134,7 +134,7 @@ impl Desk {
 
     /// The nodes become so small that their fill matters. Or one of them leads all that it can.
     pub(super) async fn even_out(&mut self) -> Judged {
-        self.pilot("set?wait=1m").await?;
+        self.pilot("set?duty=heal&mode=advise&wait=1m").await?;
         self.order(&format!("/dataPartition/create?name={VOLUME}&count=20&force=true")).await?;
         let node =
             self.nodes(Kind::Data).into_iter().max_by_key(|it| it.parts.len()).expect("a node");
