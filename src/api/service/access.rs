@@ -28,7 +28,9 @@ impl Service {
     pub(super) fn may_use_room(&self, route: &Route, head: &Parts, peer: SocketAddr) -> bool {
         let state = self.master.state();
         let mode = self.mode(&state);
-        if !mode.refuses() || (mode == Mode::Learn && !route.programs.is_empty()) {
+        // After a restore, nodes without a record report too.
+        let is_open = mode == Mode::Learn || (mode == Mode::Standard && state.restored.is_some());
+        if !mode.refuses() || (is_open && !route.programs.is_empty()) {
             return true;
         }
         let caller = Principal::of(&state, self.master.env.wall().secs(), head, peer);

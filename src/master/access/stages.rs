@@ -68,8 +68,7 @@ pub(crate) async fn advance(master: &Master) {
     if !is_due {
         return;
     }
-    // An idle CSI driver sends nothing, and its address changes.
-    // One that came during the week has been seen, and may be anybody's.
+    // An idle CSI driver sends nothing, and its address changes. A volume of the last week may be anybody's.
     let is_earlier =
         |created| record.learns_until == 0 || created <= record.learns_until - LEARNS_FOR_SECS;
     let has_csi = state.volumes.values().any(|it| is_of_csi(it) && is_earlier(it.create_time));

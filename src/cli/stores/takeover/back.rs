@@ -24,7 +24,6 @@ use cfs_master::wire::reply::printable;
 use cfs_master::{restore, start};
 use futures::future::join_all;
 use sha2::{Digest, Sha256};
-use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
