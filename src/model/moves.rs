@@ -120,6 +120,9 @@ pub struct Baseline {
 pub struct Transfer {
     /// The raft log has never been cut, so the new replica needs no snapshot.
     pub skips_priming: bool,
+    /// The node on which priming turned out to be needless. Its replica was deleted to begin again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restarted_on: Option<NodeId>,
     /// The attempt was given up during the copy.
     pub is_broken_off: bool,
     /// `None`: only a comparison of the bytes can prove the copy.

@@ -313,8 +313,12 @@ fn has_just_left(cluster: &Cluster<'_>, key: PartitionKey, addr: &str) -> bool {
             && it.ended.abs_diff(cluster.wall_secs) < REPORTED_WITHIN_SECS
     });
     let mut moves = past.map(|it| &it.last).chain(cluster.state.moves.get(&key).map(|it| &**it));
+    let id = cluster.state.peer(key.0, addr).map(|it| it.id);
     moves.any(|mv| {
-        mv.from == addr || mv.to.addr == addr || mv.attempts.iter().any(|it| it.to == addr)
+        mv.from == addr
+            || mv.to.addr == addr
+            || (id.is_some() && mv.transfer.restarted_on == id)
+            || mv.attempts.iter().any(|it| it.to == addr)
     })
 }
 

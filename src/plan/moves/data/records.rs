@@ -142,7 +142,8 @@ fn step(
             roll_back(mv)
         }
         MoveChange::Restart => {
-            mv.transfer = Transfer { skips_priming: true, ..Transfer::default() };
+            let restarted_on = Some(mv.to.id);
+            mv.transfer = Transfer { skips_priming: true, restarted_on, ..Transfer::default() };
             Phase::Retracting
         }
         MoveChange::Retracted => {
