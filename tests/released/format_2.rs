@@ -68,7 +68,10 @@ async fn a_master_starts_on_a_store_of_format_2() {
 /// A restore leaves out the moves under way (docs/backup.md), so every partition keeps its hosts.
 #[tokio::test]
 async fn a_master_starts_on_a_backup_of_format_2() {
-    let (mut master, answers) = (Master::at(RESTORED_IP), answers());
+    let (mut master, mut answers) = (Master::at(RESTORED_IP), answers());
+    // A restore voids the tokens: they may have been withdrawn since.
+    let rights = answers["cluster"]["/right/list?format=json"].as_array_mut().unwrap();
+    rights.retain(|it| it["Proof"] != "token");
     let (backup, config) = (released("records.backup.gz"), master.lab.configure(1).unwrap());
     assert_eq!(readable_records(&backup), 206);
     run(&["restore", "--from", backup.to_str().unwrap(), "-c", config.to_str().unwrap()]);
