@@ -102,7 +102,10 @@ async fn each_role_may_do_what_the_manual_says() {
         for route in routes().filter(|route| !left_out.contains(&route.path)) {
             for ((role, may), token) in MAY.iter().zip(&tokens) {
                 let may = may.split(' ').any(|one| one == route.role.text());
-                let role_of_some = route.unless.map(|unless| unless.role.text());
+                let role_of_some = route
+                    .unless
+                    .filter(|it| !it.values.contains(&""))
+                    .map(|unless| unless.role.text());
                 // Without the parameter, the other role counts.
                 let may = role_of_some.map_or(may, |needed| {
                     MAY.iter().any(|(name, all)| name == role && all.contains(needed))

@@ -417,6 +417,8 @@ mod tests {
         let volume = world.volume(8);
         let mut dp = world.data_partition(&volume, 1);
         dp.replicas = dp.hosts.iter().map(|host| ReplicaDisk::new(host, "/disk1")).collect();
+        // The only writable partition would wait for another.
+        dp.rd_only = true;
         world.put(dp.clone());
         world.new_leader();
         world.hear_data_partitions(&[&dp]);

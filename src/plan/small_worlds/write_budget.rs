@@ -97,7 +97,7 @@ fn a_restart_holds_up_only_the_move_of_the_last_partition_beside_it() {
 }
 
 #[test]
-fn a_queued_move_of_the_only_writable_partition_begins_only_as_a_repair_or_an_order() {
+fn a_queued_move_of_the_only_writable_partition_begins_only_as_a_repair_or_a_change_of_count() {
     use Duty::*;
     for_all(|choose| {
         let (mut world, volume) = racked(&[0; 6], 0);
@@ -126,6 +126,7 @@ fn a_queued_move_of_the_only_writable_partition_begins_only_as_a_repair_or_an_or
             {
                 assert!(matches!(change, MoveChange::Finish { ending: Ending::Cancelled, .. }));
             }
+            start if is_only && duty.is_none() => assert!(matches!(start, Start::Wait(_))),
             start => assert!(matches!(start, Start::Change(MoveChange::Begin { .. })), "{start:?}"),
         }
     });
