@@ -1,5 +1,6 @@
 //! A master without an HTTP port, and with only some of the leader's tasks, for dense simulated runs.
 
+use crate::api::server::Privileged;
 use crate::api::{service::Service, table};
 use crate::config::Config;
 use crate::env::{BoxFuture, Env};
@@ -31,7 +32,10 @@ impl Embedded {
     /// The body of a route's response.
     pub fn request<'a>(&'a self, target: &'a str) -> BoxFuture<'a, Bytes> {
         Box::pin(async move {
-            let request = Request::get(target).body(Body::empty()).expect("a path and a query");
+            let request = Request::get(target)
+                .extension(Privileged)
+                .body(Body::empty())
+                .expect("a path and a query");
             let route = table::find(request.uri().path()).expect("a route");
             let response = self.0.answer(route, ([127, 0, 0, 1], 1).into(), request).await;
             to_bytes(response.into_body(), usize::MAX).await.unwrap_or_default()

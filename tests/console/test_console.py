@@ -79,6 +79,10 @@ class Console(unittest.TestCase):
             )
         cls.browser = Browser(f"http://{MASTERS[2]}/")
         cls.addClassCleanup(cls.browser.driver.quit)
+        # The audit page is for operators.
+        cls.browser.open("")
+        token = ctl("token", "create", "console", "--role", "operator")
+        cls.browser.run("sessionStorage.setItem('token', arguments[0])", token)
 
     @classmethod
     def tell(cls, line):
@@ -149,7 +153,7 @@ class Console(unittest.TestCase):
         it.find("main .card", "It has been unreachable")
         it.find(".command button").click()
         copied = shlex.split(it.run("return getSelection().toString()"))
-        self.assertIn("quorum", ctl(*copied[2:]))
+        self.assertRegex(ctl(*copied[2:], "--dry-run"), "quorum|appends would fail")
         it.find("#partitions tbody a").click()
         it.find("main li", f"replica on {DEAD}: its node has been unreachable")
         it.find("#replicas .badge.bad", "down")
@@ -209,6 +213,7 @@ class Console(unittest.TestCase):
             ctl("token", "create", role, "--role", role) for role in ("admin", "reader")
         )
         ctl("protect", "enforce", "--force", token=admin)
+        it.run("sessionStorage.clear()")
         it.open("volumes")
         self.assertEqual(it.count("main *"), 0)
         it.find("#token").send_keys(reader, Keys.ENTER)

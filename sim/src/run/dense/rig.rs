@@ -155,6 +155,8 @@ impl Rig {
             txn.raise(Counter::DataPartition, id.0);
             txn.put(DataPartition {
                 replicas,
+                // It is its volume's only one, and would not move while clients are sent to it.
+                rd_only: true,
                 ..DataPartition::new(id, &volume, hosts, peers, MediaType::SSD)
             });
             txn.put(volume);
