@@ -139,8 +139,9 @@ pub async fn volume_stat(ctx: Ctx) -> Result<Reply, ApiError> {
     ctx.master.clients.saw(client_text(&ctx, &p, name), now);
     note_mount(&ctx, name, p.names("clientVer")).await;
     if is_mount(&ctx, &p) {
-        refuse_old_client(&ctx, &p, &record)?;
+        // An old client that is mounted already goes on after a refusal.
         mounts::note(&ctx.master, &record).await;
+        refuse_old_client(&ctx, &p, &record)?;
     }
     if record.vol_type == VolumeType::COLD && version != 1 {
         return Err(ApiError::param("ec-vol is supported by LF client only")
