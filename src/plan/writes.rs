@@ -252,6 +252,7 @@ impl Budgets {
         dp: &DataPartition,
     ) -> Result<(), Reason> {
         match self.outlook_without(cluster, dp) {
+            _ if mutant!("moves disturb all writable partitions") => Ok(()),
             Some(Outlook::AfterRefresh) => Err(Reason::WriteBudget { moving: 0 }),
             Some(Outlook::Nowhere) => Err(Reason::OnlyWritable),
             _ => Ok(()),
