@@ -28,6 +28,7 @@ use super::share::{Place, Shares};
 use super::timings::{self, Timings};
 use super::waiting::Waiting;
 use super::workers::Workers;
+use crate::api::access::programs::Habits;
 use crate::api::v3_6;
 use crate::env::{Mono, Wall, Whom};
 use crate::features::hooks;
@@ -56,6 +57,7 @@ pub struct Service {
     pub timings: Timings,
     pub waiting: Waiting,
     pub guard: Guard,
+    pub habits: Habits,
     shares: Shares,
     pub(super) cache: ResponseCache,
     pub(super) lists: Lists,
@@ -85,6 +87,7 @@ impl Service {
             timings: Timings::default(),
             waiting: Waiting::default(),
             guard: Guard::default(),
+            habits: Habits::default(),
             shares: Shares::default(),
             cache: ResponseCache::default(),
             lists: Lists::default(),

@@ -47,6 +47,9 @@ pub struct ClientOptions {
     /// The one that answered last comes first. Empty until they are looked up.
     #[arg(skip)]
     masters: Arc<Mutex<Vec<String>>>,
+    /// The one on this machine.
+    #[arg(skip)]
+    here: Arc<OnceLock<Option<String>>>,
     /// The token that their addresses began with.
     #[arg(skip)]
     address_token: Arc<OnceLock<String>>,
@@ -80,7 +83,9 @@ impl ClientOptions {
         let (mut all, target) = (self.masters()?, self.with_ticket(target)?);
         // Without a credential, only the master of this machine can tell who the caller is.
         if all.len() > 1 && self.token()?.is_none() && self.cert.is_none() {
-            all.sort_by_cached_key(|it| !masters::is_here(it));
+            let here =
+                self.here.get_or_init(|| all.iter().find(|it| masters::is_here(it)).cloned());
+            all.sort_by_key(|it| Some(it) != here.as_ref());
         }
         for (at, addr) in all.clone().iter().enumerate() {
             let is_last = at + 1 == all.len();

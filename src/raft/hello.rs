@@ -36,8 +36,6 @@ pub struct Identity {
     /// The secret of this process (see `trust`).
     pub token: u64,
     pub cluster: String,
-    /// A master that it has asked guards its replica port.
-    pub has_met_guard: AtomicBool,
     /// It has started with an empty disk, beside a group that did not know that disk.
     pub is_outside: AtomicBool,
     pub outsiders: Outsiders,
@@ -58,7 +56,6 @@ impl Identity {
             own: Mutex::new(own),
             token: 0,
             cluster: String::new(),
-            has_met_guard: AtomicBool::new(false),
             is_outside: AtomicBool::new(false),
             outsiders: Outsiders::default(),
             term: AtomicU64::new(0),
@@ -134,7 +131,6 @@ impl Identity {
             confirms: hello.about == Some(Claim { id: self.id.0, token: self.token }),
             member_addr: member_addr.unwrap_or_default(),
             cluster: self.cluster.clone(),
-            guards: false,
             round: hello.round,
             term: self.term.load(Ordering::SeqCst),
         }
@@ -176,10 +172,7 @@ pub async fn ask_about(
         let mut stream = dial(env, addr, replica_port).await?;
         write_frame(env, &mut stream, &Frame::Hello(identity.hello(about))).await?;
         match read_frame(env, &mut stream, deadline).await? {
-            Frame::HelloReply(reply) => {
-                identity.has_met_guard.fetch_or(reply.guards, Ordering::Relaxed);
-                Ok(reply)
-            }
+            Frame::HelloReply(reply) => Ok(reply),
             _ => Err(io::ErrorKind::InvalidData.into()),
         }
     };

@@ -7,7 +7,7 @@ use super::connection::{read_frame, write_frame};
 use super::errands::Errands;
 use super::frame::Frame;
 use super::hello::Identity;
-use super::message::{Claim, Envelope, Hello, HelloReply, Standing, is_sound};
+use super::message::{Claim, Envelope, Hello, Standing, is_sound};
 use super::snapshot::{self, Received};
 use super::trust::Trust;
 use crate::env::{Env, Listener, Stream};
@@ -95,8 +95,7 @@ impl Server {
                     write_frame(&self.env, &mut stream, &Frame::Pong(number)).await?
                 }
                 Frame::Hello(hello) => {
-                    let guards = self.trust.is_guarded();
-                    let reply = HelloReply { guards, ..self.identity.answer(&hello) };
+                    let reply = self.identity.answer(&hello);
                     let is_outside = hello.group.is_none()
                         && matches!(reply.standing(), Standing::Stranger | Standing::OtherDisk);
                     write_frame(&self.env, &mut stream, &Frame::HelloReply(reply)).await?;

@@ -114,9 +114,7 @@ pub struct HelloReply {
     /// `clusterName` of its configuration; empty: not told.
     #[prost(string, tag = "10")]
     pub cluster: String,
-    /// It takes frames only from confirmed members.
-    #[prost(bool, tag = "11")]
-    pub guards: bool,
+    // Release 1.0.0 sends a flag with tag 11.
     /// That of the question.
     #[prost(uint64, tag = "12")]
     pub round: u64,

@@ -13,7 +13,6 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 /// Who may talk to this master's raft.
 #[derive(Clone)]
@@ -45,11 +44,8 @@ impl Trust {
         Self { env, identity, replica_port, access, confirmed: Mutex::default() }
     }
 
-    /// A master that is about to join has no records yet, and follows the others.
     pub fn is_guarded(&self) -> bool {
-        let Identity { has_met_guard, .. } = &*self.identity;
         (self.access.is_guarded)()
-            || (has_met_guard.load(Ordering::Relaxed) && self.identity.group().is_none())
     }
 
     /// Whether a frame with this claim is taken.

@@ -12,7 +12,7 @@ use crate::env::{Mono, Names};
 use crate::limits;
 use crate::master::caller;
 use crate::master::rights::{hash, relays_browsers};
-use crate::model::protection::{PROGRAM_ADDRESSES_MAX, Program, contains, least_role};
+use crate::model::protection::{Program, contains, least_role};
 use crate::model::{Mode, Proof, Right, Role};
 use crate::mutants::mutant;
 use crate::state::State;
@@ -26,16 +26,12 @@ use http::request::Parts;
 use http::{HeaderName, HeaderValue};
 use parking_lot::Mutex;
 use sha2::Sha256;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::Duration;
 
 /// Callers whose requests without the right to them are counted apart.
 pub const UNENTITLED_CALLERS_MAX: usize = 1_000;
-
-/// An object node polls every five minutes. One request, or a scan, does not last this long.
-const POLLS_FOR: Duration = Duration::from_secs(240);
 
 /// What a master has seen of the caller: address, certificate names, and the proof of it.
 pub const VOUCHED: HeaderName = HeaderName::from_static("x-cfs-vouched");
@@ -322,10 +318,6 @@ pub struct Guard {
     unentitled: Mutex<BTreeMap<(&'static str, String), Unentitled>>,
     /// Storage nodes that report from another address than their own, who reported for them, and when.
     reporters: Mutex<BTreeMap<String, (Arc<Principal>, Mono)>>,
-    /// Storage nodes that have reported from their own address.
-    self_reporting: Mutex<BTreeSet<String>>,
-    /// When each address first polled as an object node does.
-    first_polls: Mutex<BTreeMap<String, Mono>>,
 }
 
 struct Unentitled {
@@ -405,20 +397,9 @@ impl Guard {
         } else {
             reporters.remove(node);
         }
-        if is_registered && ctx.asker.is_at(node) && !self.reports_by_itself(node) {
-            self.self_reporting.lock().insert(node.to_owned());
+        if is_registered && ctx.asker.is_at(node) {
+            ctx.service.habits.note_own_report(node);
         }
-    }
-
-    pub fn reports_by_itself(&self, node: &str) -> bool {
-        self.self_reporting.lock().contains(node)
-    }
-
-    /// Notes a poll. True if the address has polled before, as long ago as a running object node would.
-    pub fn polls_regularly(&self, addr: &str, now: Mono) -> bool {
-        let mut all = self.first_polls.lock();
-        let has_room = all.len() < PROGRAM_ADDRESSES_MAX || all.contains_key(addr);
-        has_room && now.since(*all.entry(addr.to_owned()).or_insert(now)) >= POLLS_FOR
     }
 
     /// Storage nodes that have no right to report in this state, and from where they do.

@@ -5,12 +5,47 @@
 
 use crate::api::request::Ctx;
 use crate::api::route::{NewNode, Role};
+use crate::env::Mono;
 use crate::master::stages;
 use crate::model::Mode;
-use crate::model::protection::{Program, Stage, is_of_csi};
+use crate::model::protection::{PROGRAM_ADDRESSES_MAX, Program, Stage, is_of_csi};
 use crate::mutants::mutant;
 use crate::state::State;
 use crate::wire::reply::{ApiError, code, printable};
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// An object node polls every five minutes. One request, or a scan, does not last this long.
+const POLLS_FOR: Duration = Duration::from_secs(240);
+
+/// What this master has seen programs do.
+#[derive(Default)]
+pub struct Habits {
+    /// Storage nodes that have reported from their own address.
+    self_reporting: Mutex<BTreeSet<String>>,
+    /// When each address first polled as an object node does.
+    first_polls: Mutex<BTreeMap<String, Mono>>,
+}
+
+impl Habits {
+    pub(super) fn note_own_report(&self, node: &str) {
+        if !self.reports_by_itself(node) {
+            self.self_reporting.lock().insert(node.to_owned());
+        }
+    }
+
+    fn reports_by_itself(&self, node: &str) -> bool {
+        self.self_reporting.lock().contains(node)
+    }
+
+    /// Notes a poll. True if the address has polled before, as long ago as a running object node would.
+    fn polls_regularly(&self, addr: &str, now: Mono) -> bool {
+        let mut all = self.first_polls.lock();
+        let has_room = all.len() < PROGRAM_ADDRESSES_MAX || all.contains_key(addr);
+        has_room && now.since(*all.entry(addr.to_owned()).or_insert(now)) >= POLLS_FOR
+    }
+}
 
 /// The request comes from CubeFS's SDK, which all its programs but the CSI driver use.
 pub fn is_from_sdk(ctx: &Ctx) -> bool {
@@ -78,7 +113,7 @@ pub async fn check_reporter(ctx: &Ctx, node: &str, is_registered: bool) -> Resul
     if ctx.gets(Role::Node, "") || (!is_registered && ctx.master.is_restored()) {
         return Ok(());
     }
-    if !is_registered || ctx.service.guard.reports_by_itself(node) {
+    if !is_registered || ctx.service.habits.reports_by_itself(node) {
         let mode = ctx.service.mode(&ctx.master.state());
         return Err(ctx.service.guard.count(ctx, (Role::Node, ""), mode));
     }
@@ -148,7 +183,7 @@ pub async fn note_object_node(ctx: &Ctx) {
     }
     let is_proven = || {
         ctx.asker.is_known_as(&state, Program::Mount)
-            || ctx.service.guard.polls_regularly(&ctx.asker.addr, ctx.master.env.now())
+            || ctx.service.habits.polls_regularly(&ctx.asker.addr, ctx.master.env.now())
     };
     if is_learning && is_proven() {
         stages::learn(&ctx.master, &ctx.asker.addr, Program::ObjectNode).await;

@@ -96,13 +96,12 @@ impl Terms {
     pub async fn await_approval(self, ctl: &Ctl, nodes: &str) -> Result<Judged, String> {
         let question = || self.request("/okToStop", nodes);
         // During an upgrade, this machine's master may be too old to tell the leader who the caller is.
-        let reserving = question().with("reserve", true);
-        match ask_verdict(&ctl.client, &reserving).await {
+        match Patience::STOP.ask(&ctl.client, &question().with("reserve", true)).await {
             Err(why) if why.code == code::NO_PERMISSION => {
                 note("warning: this stop cannot be reserved without the operator role");
-                Patience::STOP.ask(&ctl.client, &question()).await
+                Ok(Patience::STOP.ask(&ctl.client, &question()).await?)
             }
-            _ => Patience::STOP.ask(&ctl.client, &reserving).await,
+            answer => Ok(answer?),
         }
     }
 

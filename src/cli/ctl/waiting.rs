@@ -1,6 +1,6 @@
 //! Polls until the response is positive, and shows the progress on standard error.
 
-use super::answer::{Judged, ask_verdict};
+use super::answer::{Failure, Judged, ask_verdict};
 use super::progress::NO_ANSWER_FOR;
 use super::request::Request;
 use crate::cli::client::ClientOptions;
@@ -34,7 +34,7 @@ impl Patience {
     };
 
     /// The first good answer, or the last one.
-    pub async fn ask(self, client: &ClientOptions, request: &Request) -> Result<Judged, String> {
+    pub async fn ask(self, client: &ClientOptions, request: &Request) -> Result<Judged, Failure> {
         let env = production();
         let began = env.now();
         let (mut shown, mut changed, mut answered) = (Vec::new(), began, began);
@@ -42,7 +42,7 @@ impl Patience {
             let answer = ask_verdict(client, request).await;
             let now = env.now();
             let progress = match &answer {
-                Ok(it) if it.verdict.is_final() => return answer.map_err(String::from),
+                Ok(it) if it.verdict.is_final() => return answer,
                 Ok(answer) => {
                     answered = now;
                     headings(&answer.text)
@@ -51,16 +51,16 @@ impl Patience {
                     if it.is_final()
                         && (now.since(began) >= self.refusals_pass_within || !it.may_pass) =>
                 {
-                    return Err(it.text.clone());
+                    return answer;
                 }
-                Err(it) if now.since(answered) > NO_ANSWER_FOR => return Err(it.text.clone()),
+                Err(it) if now.since(answered) > NO_ANSWER_FOR => return answer,
                 Err(it) => vec![printable(&it.text)],
             };
             if progress != shown {
                 eprintln!("waiting: {}", news(&shown, &progress));
                 (shown, changed) = (progress, now);
             } else if now.since(changed) > self.without_progress {
-                return answer.map_err(|it| it.text);
+                return answer;
             }
             env.sleep(ASKS_AGAIN_AFTER).await;
         }

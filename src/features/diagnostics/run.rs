@@ -25,6 +25,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::partition::Found;
 use crate::plan::reports::NodeKey;
+use crate::state::{State, Txn};
 use crate::view::incident::Incident;
 use crate::wire::reply::ApiError;
 use futures::stream::{self, StreamExt};
@@ -280,24 +281,11 @@ pub(super) async fn leave_all_out(
     let now = master.env.wall().secs();
     master
         .commit("leave out of health", |state, txn| {
-            for old in state.quiets.values().filter(|old| old.is_over(now)) {
-                txn.remove(&**old);
-            }
             if secs == 0 {
                 all.iter().for_each(|it| txn.remove(it));
-                return Ok(());
+                return make_room(state, txn, &[], now);
             }
-            let is_renewed =
-                |old: &Silence| all.iter().any(|it| (it.kind, &it.name) == (old.kind, &old.name));
-            if state.quiets.values().filter(|old| old.until > now && !is_renewed(old)).count()
-                + all.len()
-                > QUIETS_MAX
-            {
-                return Err(ApiError::param(format!(
-                    "the limit of {} mutes and maintenance windows has been reached",
-                    QUIETS_MAX
-                )));
-            }
+            make_room(state, txn, all, now)?;
             for it in all {
                 let stop = txn.read::<Silence>(&it.key()).and_then(|it| it.stop.clone());
                 txn.put(Silence { since: now, until: now + secs, stop, ..it.clone() });
@@ -305,4 +293,21 @@ pub(super) async fn leave_all_out(
             Ok(())
         })
         .await
+}
+
+/// Removes the records that are over.
+///
+/// # Errors
+/// With the `coming` ones there would be too many.
+fn make_room(state: &State, txn: &mut Txn, coming: &[Silence], now: i64) -> Result<(), ApiError> {
+    let (over, lasting): (Vec<_>, Vec<_>) = state.quiets.values().partition(|it| it.is_over(now));
+    over.into_iter().for_each(|it| txn.remove(&**it));
+    let is_renewed =
+        |old: &Silence| coming.iter().any(|it| (it.kind, &it.name) == (old.kind, &old.name));
+    if lasting.into_iter().filter(|it| !is_renewed(it)).count() + coming.len() > QUIETS_MAX {
+        return Err(ApiError::param(format!(
+            "the limit of {QUIETS_MAX} mutes, maintenance windows and approved stops has been reached"
+        )));
+    }
+    Ok(())
 }

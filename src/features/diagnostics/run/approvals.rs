@@ -1,12 +1,12 @@
 //! Approved stops. Each is a reservation in the node's record of planned downtime, beside its maintenance.
 
-use crate::features::diagnostics::run::QUIETS_MAX;
+use super::make_room;
 use crate::master::caller::{caller_text, own_work};
 use crate::master::{Master, instance};
-use crate::model::{ApprovedStop, Key, PartitionKind, QuietKind, Silence};
+use crate::model::{ApprovedStop, Key, PartitionKind, QuietKind, Record, Silence};
 use crate::plan::maintenance::{STOP_RESERVED_SECS, approved_stops};
 use crate::wire::reply::ApiError;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The addresses that are reserved.
 pub(crate) fn reserved(master: &Master) -> BTreeSet<String> {
@@ -29,11 +29,13 @@ pub(crate) async fn reserve(
     addrs: &[String],
     seen: &BTreeSet<String>,
 ) -> Result<bool, ApiError> {
-    let mut instances = BTreeMap::new();
-    for addr in addrs {
-        instances.insert(addr, instance_of(master, addr).await);
+    let now = master.env.wall().secs();
+    let mut records = Vec::new();
+    for name in addrs.iter().cloned() {
+        let (until, instance) = (now + STOP_RESERVED_SECS, instance_of(master, &name).await);
+        let stop = Some(ApprovedStop { until, by: caller_text(), instance, has_restarted: false });
+        records.push(Silence { kind: QuietKind::Node, name, stop, ..Silence::default() });
     }
-    let (now, by) = (master.env.wall().secs(), caller_text());
     let reserved = master.commit("approve stop", |state, txn| {
         // Approvals conflict with each other by this record, and with nothing that changes often.
         let Some(cluster) = txn.cluster() else { return Ok(false) };
@@ -42,19 +44,11 @@ pub(crate) async fn reserve(
             return Ok(false);
         }
         txn.put((*cluster).clone());
-        let (over, lasting): (Vec<_>, Vec<_>) = state.quiets.values().partition(|it| it.is_over(now));
-        if lasting.len() >= QUIETS_MAX {
-            return Err(ApiError::param(format!(
-                "the limit of {QUIETS_MAX} mutes, maintenance windows and approved stops has been reached"
-            )));
-        }
-        over.into_iter().for_each(|it| txn.remove(&**it));
-        for (addr, instance) in &instances {
-            let (kind, name) = (QuietKind::Node, (*addr).clone());
-            let before = txn.read::<Silence>(&Key::Quiet(kind, name.clone()).to_string());
-            let (until, by, instance) = (now + STOP_RESERVED_SECS, by.clone(), instance.clone());
-            let stop = Some(ApprovedStop { until, by, instance, has_restarted: false });
-            txn.put(Silence { kind, name, stop, ..Silence::clone(&before.unwrap_or_default()) });
+        make_room(state, txn, &records, now)?;
+        for record in &records {
+            let before = txn.read::<Silence>(&record.key()).unwrap_or_default();
+            let Silence { kind, name, stop, .. } = record.clone();
+            txn.put(Silence { kind, name, stop, ..Silence::clone(&before) });
         }
         Ok(true)
     });
