@@ -5,7 +5,9 @@ use crate::api::graphql::schema::{Call, Root, Schema};
 use crate::api::handlers::{look, user::check_subdir};
 use crate::api::request::Ctx;
 use crate::master;
-use crate::master::users::{NewUser, Transfer, UserChange, is_user_id, why_no_user_id};
+use crate::master::users::{
+    NewUser, Transfer, UserChange, is_default_password, is_user_id, why_no_user_id,
+};
 use crate::model::{User, UserType, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::reports::sum;
@@ -123,6 +125,9 @@ async fn validate(call: Call) -> Result<Value, String> {
     let stored = state.access_keys.get(&user.access_key);
     if stored.is_none_or(|key| key.password != call.text("password")) {
         return Err("user or password has err".into());
+    }
+    if is_default_password(call.text("password")) {
+        return Err("a default password is not accepted: run cfs-master ctl user set NAME --password-file FILE".into());
     }
     shown(&call, &user)
 }

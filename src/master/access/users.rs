@@ -52,6 +52,11 @@ pub(crate) fn random_key_pair(master: &Master) -> (String, String) {
     (random_text(ACCESS_KEY_CHARS, &mut random), random_text(SECRET_KEY_CHARS, &mut random))
 }
 
+/// Whether this stored password is one that everybody knows.
+pub fn is_default_password(hash: &str) -> bool {
+    [ROOT_PASSWORD, DEFAULT_PASSWORD].into_iter().any(|it| password_hash(it) == hash)
+}
+
 /// How a password is stored: the hexadecimal SHA-1 of it.
 pub fn password_hash(password: &str) -> String {
     go::text::hex(&Sha1::digest(password.as_bytes()))
@@ -119,6 +124,13 @@ pub struct UserChange {
     pub kind: Option<UserType>,
     pub password: Option<String>,
     pub description: Option<String>,
+}
+
+impl UserChange {
+    fn is_of_password_alone(&self) -> bool {
+        let others = [&self.access_key, &self.secret_key, &self.description];
+        self.password.is_some() && self.kind.is_none() && others.iter().all(|it| it.is_none())
+    }
 }
 
 /// The transfer of a volume from one user to another.
@@ -190,8 +202,10 @@ fn wrong_type() -> ApiError {
 }
 
 fn root_stays(id: &str) -> ApiError {
-    errors::NO_PERMISSION
-        .more(format!("{} is the root user, which cannot be changed or deleted", quoted(id)))
+    errors::NO_PERMISSION.more(format!(
+        "{} is the root user, which cannot be deleted, and changes only its password",
+        quoted(id)
+    ))
 }
 
 /// Names the volumes that a user owns, ten at most.
@@ -337,7 +351,7 @@ pub async fn delete_user(master: &Master, id: &str) -> Result<(), ApiError> {
         .await
 }
 
-/// Changes keys, type, password or description of a user other than root.
+/// Changes keys, type, password or description of a user. Of root, only the password changes.
 ///
 /// # Errors
 /// Unknown; root; a malformed or used key; a wrong type; its present key record is missing.
@@ -351,7 +365,7 @@ pub async fn update_user(master: &Master, change: UserChange) -> Result<User, Ap
     master
         .commit("update user", |_, txn| {
             let mut user = known_user(txn, &change.id)?;
-            if user.user_type == UserType::ROOT {
+            if user.user_type == UserType::ROOT && !change.is_of_password_alone() {
                 return Err(root_stays(&change.id));
             }
             if let Some(key) = &change.access_key {

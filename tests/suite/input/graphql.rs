@@ -11,6 +11,7 @@ const SCHEMAS: [(&str, &str); 2] = [
     ("/api/user", include_str!("../../../src/api/graphql/user.graphql")),
 ];
 const ACCESS_KEY: &str = "GuestAccessKey01";
+const PASSWORD: &str = "of guests";
 const SECRET_KEY: &str = "GuestSecretKey012345678901234567";
 
 /// The name, path and document of each field.
@@ -19,7 +20,7 @@ fn fields() -> Vec<(String, &'static str, String)> {
         let value = match (&it[1], &it[2]) {
             ("volume", _) => json!(VOLUME),
             ("accessKey", _) => json!(ACCESS_KEY),
-            ("password", _) => json!(password_hash("CubeFSUser")),
+            ("password", _) => json!(password_hash(PASSWORD)),
             ("subdir", _) => json!(""),
             ("policy", _) => json!(["perm:builtin:Writable"]),
             (_, "string!") => json!("guest"),
@@ -70,7 +71,7 @@ async fn allowed(bench: &Bench, user: &str) -> Vec<String> {
 async fn an_ordinary_user_sees_no_foreign_key_and_changes_only_its_own_volumes() {
     let bench = Bench::start(231, json!({})).await;
     for user in [
-        json!({"id": "guest", "type": 3, "ak": ACCESS_KEY, "sk": SECRET_KEY}),
+        json!({"id": "guest", "type": 3, "ak": ACCESS_KEY, "sk": SECRET_KEY, "pwd": PASSWORD}),
         json!({"id": "stranger", "type": 3}),
     ] {
         assert_eq!(bench.ask(&posted("/user/create", user.to_string())).await.json()["code"], 0);
@@ -81,4 +82,25 @@ async fn an_ordinary_user_sees_no_foreign_key_and_changes_only_its_own_volumes()
         allowed(&bench, &owner).await,
         ["validatePassword", "removeUserPolicy", "updateUserPolicy"]
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_a_chosen_password_opens_the_console() {
+    let bench = Bench::start(230, json!({})).await;
+    let post = async |path, body: Value| bench.ask(&posted(path, body.to_string())).await.json();
+    let is_valid = async |user: &str, password| {
+        let hash = password_hash(password);
+        let query = format!("{{validatePassword(userID:{user:?},password:{hash:?}){{user_id}}}}");
+        let request = posted("/api/user", json!({"query": query}).to_string());
+        bench.ask_with(&request, &[("_user_key", "root")]).await.json()["errors"].is_null()
+    };
+    assert_eq!(post("/user/create", json!({"id": "guest", "type": 3})).await["code"], 0);
+    for (user, default) in [("root", "CubeFSRoot"), ("guest", "CubeFSUser")] {
+        assert!(!is_valid(user, default).await);
+        let changed = post("/user/update", json!({"user_id": user, "password": PASSWORD})).await;
+        assert_eq!(changed["code"], 0);
+        assert!(is_valid(user, PASSWORD).await && !is_valid(user, default).await);
+    }
+    let more = json!({"user_id": "root", "password": PASSWORD, "type": 3});
+    assert_ne!(post("/user/update", more).await["code"], 0);
 }
