@@ -43,6 +43,8 @@ pub(super) async fn create(master: &Master, new: &NewVolume) -> Result<(), ApiEr
             oss_secret_key: secret.clone(),
             // Its clients may be of any age.
             forbid_write_op_of_proto_ver0: false,
+            // Its users may rely on a trash, and clients empty it by this time.
+            trash_interval: Volume::TRASH_INTERVAL_MAX,
             ..Volume::new(id, &new.name, &new.owner, now, class)
         };
         for class in media.iter().skip(1).map(|it| it.storage_class()) {
