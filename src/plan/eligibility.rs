@@ -382,14 +382,7 @@ static AVOIDABLE_MACHINE: Rule = Rule {
             && replica.is_beside(node)
             && !mutant!("data replicas share a machine without need")
     },
-    force: |case| match case.replica.chooser {
-        Chooser::Duty(Duty::Space | Duty::Balance | Duty::Placement)
-            if case.replica.from.is_some_and(|from| case.replica.is_beside(&from)) =>
-        {
-            Waived
-        }
-        _ => unless_named(case),
-    },
+    force: unless_named,
     text: |case| {
         ApiError::internal(format!("the machine of {} already has a replica", case.node.addr))
     },

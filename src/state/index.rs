@@ -262,7 +262,11 @@ impl State {
 
     /// Some data nodes have the same IP address or host name.
     pub fn has_shared_machine(&self) -> bool {
-        self.indexes.data_nodes_by_machine.len() < self.data_nodes.len()
+        self.data_machine_count() < self.data_nodes.len()
+    }
+
+    pub fn data_machine_count(&self) -> usize {
+        self.indexes.data_nodes_by_machine.len()
     }
 
     /// A data node has this IP address or host name.

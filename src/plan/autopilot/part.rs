@@ -3,6 +3,7 @@
 use super::kept::Lowered;
 use super::layout::{Layout, Node};
 use super::status::Cause;
+use crate::cluster::Cluster;
 use crate::copies::is_condemned;
 use crate::eligibility::{Chooser, NewReplica};
 use crate::ids::PartitionId;
@@ -285,7 +286,7 @@ impl<'a> Layout<'a> {
         from: Option<Replica>,
     ) -> NewReplica<'s> {
         let staying = part.replicas.iter().filter(|it| Some(it.node) != from.map(|it| it.node));
-        NewReplica {
+        let replica = NewReplica {
             chooser: Chooser::Duty(duty),
             volume: Some(part.volume),
             partition: Some(part.key.1),
@@ -295,7 +296,14 @@ impl<'a> Layout<'a> {
             is_repair: duty == Duty::Heal,
             zones: Some(&self.zones),
             ..NewReplica::default()
-        }
+        };
+        let is_no_worse = replica.from.is_some_and(|it| replica.is_beside(&it));
+        let may_share_machine = match duty {
+            Duty::Space | Duty::Balance => is_no_worse,
+            Duty::Placement => is_no_worse && self.sharing_a_machine(self.staying(part, None)) == 0,
+            _ => false,
+        };
+        NewReplica { may_share_machine, ..replica }
     }
 
     /// The hosts besides `leaving`.
@@ -311,20 +319,31 @@ impl<'a> Layout<'a> {
             .map(move |it| &nodes[it.node])
     }
 
+    /// How many of these hosts should be on other machines. Where sharing is allowed, it still endangers overwrites.
+    fn sharing_a_machine<'s>(&self, hosts: impl Iterator<Item = &'s Node<'s>> + Clone) -> usize {
+        let Cluster { state, rules, .. } = self.cluster;
+        let is_data = || hosts.clone().all(|it| it.kind == PartitionKind::Data);
+        let most = match rules.several_replicas_per_machine {
+            false => usize::MAX,
+            true if state.has_shared_machine() && is_data() => state.data_machine_count(),
+            true => return 0,
+        };
+        let machines = distinct(hosts.clone().map(|it| machine(it.addr)));
+        hosts.count().min(most).saturating_sub(machines)
+    }
+
     pub fn flaws<'s>(
         &self,
         rule: &ZoneRule<'_>,
         hosts: impl Iterator<Item = &'s Node<'s>> + Clone,
     ) -> Flaws {
         let (zones, rules) = (hosts.clone().map(|it| it.zone), self.cluster.rules);
-        let machines =
-            || hosts.clone().count() - distinct(hosts.clone().map(|it| machine(it.addr)));
         let sets =
             || distinct(hosts.clone().map(|it| it.set)).saturating_sub(distinct(zones.clone()));
         let racks = hosts.clone().filter_map(|it| it.rack);
         Flaws {
             zones: rule.violations(zones.clone()),
-            machines: if rules.several_replicas_per_machine { 0 } else { machines() },
+            machines: self.sharing_a_machine(hosts.clone()),
             racks: racks.clone().count() - distinct(racks),
             // A fault domain spreads replicas over node sets on purpose.
             sets: if rules.fault_domain { 0 } else { sets() },

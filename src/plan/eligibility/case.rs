@@ -207,7 +207,7 @@ impl<'a> NewReplica<'a> {
     }
 
     /// Another replica is on the machine of this node.
-    pub(super) fn is_beside(&self, node: &Site<'_>) -> bool {
+    pub(crate) fn is_beside(&self, node: &Site<'_>) -> bool {
         self.staying.iter().any(|it| machine(it.addr) == machine(node.addr))
     }
 
