@@ -56,7 +56,8 @@ pub fn apply_data_heartbeat(
     let report = reports.data_node_mut(addr);
     let turn = match report.heard_at {
         Some(_) if report.start_time == response.start_time => Turn::Later,
-        None if !has_returned => Turn::FirstToLeader,
+        // It may have started under the last leader, which got no report.
+        None if !may_load => Turn::FirstToLeader,
         _ => Turn::FirstOfProcess,
     };
     report.follow_reservations(state, addr, &response);

@@ -27,12 +27,18 @@ struct Paths<'a> {
 }
 
 impl<'a> Paths<'a> {
-    fn of(moment: &'a Moment, reports: &Reports, addr: &str, reported: &[PartitionId]) -> Self {
+    fn of(
+        moment: &'a Moment,
+        reports: &Reports,
+        (addr, turn): (&str, Turn),
+        reported: &[PartitionId],
+    ) -> Self {
         let (state, mut paths) = (&moment.state, Self::default());
-        // A report can be older than a new replica, and a restored record older than a move.
+        // A restored record can be older than a move, and a report older than a new replica. Creations wait for the first.
         let is_settled = |dp: &DataPartition| {
             !state.moves.contains_key(&(PartitionKind::Data, dp.partition_id))
-                && !reports.arrivals.is_new(dp.partition_id, moment.now)
+                && (turn == Turn::FirstOfProcess
+                    || !reports.arrivals.is_new(dp.partition_id, moment.now))
                 && !dp.is_discard
                 && state.restored.is_none()
         };
@@ -63,7 +69,7 @@ pub(super) fn review(
     if !(has_past || (lacks_some && (turn != Turn::Later || has_faults))) {
         return None;
     }
-    let paths = Paths::of(moment, reports, &node.addr, &report.partitions);
+    let paths = Paths::of(moment, reports, (&node.addr, turn), &report.partitions);
     let report = reports.data_node_mut(&node.addr);
     if turn != Turn::Later && !mutant!("an empty mount point is a disk") {
         // A running node that lacks a replica has lost just that.
