@@ -100,6 +100,8 @@ const MOVES: &[Mutant] = &[
 /// Those that only a test of `sim/tests` finds, whose file `caught_by` names. Sweeps leave them out.
 pub const OF_TESTS: &[Mutant] = &[
     Mutant { name: "a guessed index is trusted", caught_by: "torn" },
+    Mutant { name: "all clients have a new partition in their view", caught_by: "data_moves" },
+    Mutant { name: "replicas stay on one machine", caught_by: "hazards" },
     Mutant { name: "old nodes refuse appends", caught_by: "old_nodes" },
     Mutant { name: "a fence takes effect at once", caught_by: "old_nodes" },
     Mutant { name: "no append follows a verification", caught_by: "old_nodes" },
@@ -289,7 +291,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a refused removal waits", caught_by: "L6" },
     Mutant { name: "hosts with an unknown past vouch for each other", caught_by: "T6" },
     Mutant { name: "reservations never add up", caught_by: "O17" },
-    Mutant { name: "an idle replica is primed on a small disk", caught_by: "O17" },
+    Mutant { name: "a replica has its whole size on a small disk", caught_by: "O17" },
     Mutant { name: "a node compares its mount paths", caught_by: "T3" },
     Mutant { name: "a node is known by its address", caught_by: "T3" },
     Mutant { name: "a copy reuses extent numbers", caught_by: "T3" },

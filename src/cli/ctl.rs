@@ -35,7 +35,6 @@ mod restart;
 mod rolling;
 mod scrub;
 mod settings;
-mod small_disks;
 mod status;
 mod top;
 mod user;

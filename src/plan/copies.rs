@@ -15,6 +15,7 @@ use crate::mutants::mutant;
 use crate::partition::life;
 use crate::reports::Reports;
 use crate::state::State;
+use crate::writes::new_for_secs;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -193,8 +194,16 @@ pub fn gained_replica_at(state: &State, id: PartitionId) -> Option<i64> {
     (!mutant!("appends resume before clients know the new replica")).then_some(ended)
 }
 
-/// How much longer clients may know the move's target as the host of an earlier replica.
+/// How much longer clients may list the move's target as a host. One that reads from a partition which its view
+/// lacks asks for all hosts, as data nodes do.
 pub fn known_for_secs(cluster: &Cluster<'_>, mv: &Move) -> u64 {
+    let dp = cluster.state.data_partitions.get(&mv.partition);
+    let is_asked_for = |_: &_| !mutant!("all clients have a new partition in their view");
+    let as_new = dp.filter(is_asked_for).map_or(0, |it| new_for_secs(cluster, it));
+    as_new.max(known_as_earlier_host_secs(cluster, mv))
+}
+
+fn known_as_earlier_host_secs(cluster: &Cluster<'_>, mv: &Move) -> u64 {
     let (renewal, wall_secs) = (renewal_secs(cluster.reports, cluster.now), cluster.wall_secs);
     let was_host = |past: &&PastMove| {
         let (last, to) = (&past.last, &mv.to.addr);

@@ -385,7 +385,7 @@ impl fmt::Display for Reason {
             }
             ViewsHaveTarget { to, secs } => write!(
                 f,
-                "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"
+                "clients may list {to} as a host: waiting {secs} s until none reads from it"
             ),
             OutdatedReport { node } => {
                 write!(f, "the leader is behind: waiting for a current report of {node}")

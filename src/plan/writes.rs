@@ -74,6 +74,14 @@ fn is_news(cluster: &Cluster<'_>, facts: &Facts, at: Duration) -> bool {
     age < CLIENTS_KNOW_AFTER && age.as_secs() + FIRST_VIEW_SECS < volume_age_secs
 }
 
+/// For how much longer some client may lack the new partition in its view, seconds.
+pub(crate) fn new_for_secs(cluster: &Cluster<'_>, dp: &DataPartition) -> u64 {
+    let Some(volume) = cluster.state.volumes.get(&dp.vol_id) else { return 0 };
+    let created = cluster.reports.arrivals.created_at(dp.partition_id);
+    let news = created.filter(|at| is_news(cluster, &Facts::of(cluster, volume), *at));
+    news.map_or(0, |at| (at + CLIENTS_KNOW_AFTER).saturating_sub(cluster.now).as_secs())
+}
+
 /// Clients learn of their volume's storage class within this time.
 const CLASS_KNOWN_AFTER_SECS: i64 = 320;
 
@@ -246,11 +254,7 @@ impl Budgets {
 
     /// # Errors
     /// Clients can now write only to this partition, so a move that an operator has ordered would fail their writes.
-    pub(crate) fn leaves_another(
-        &self,
-        cluster: &Cluster<'_>,
-        dp: &DataPartition,
-    ) -> Result<(), Reason> {
+    pub fn leaves_another(&self, cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), Reason> {
         match self.outlook_without(cluster, dp) {
             _ if mutant!("moves disturb all writable partitions") => Ok(()),
             Some(Outlook::AfterRefresh) => Err(Reason::WriteBudget { moving: 0 }),

@@ -58,8 +58,12 @@ pub async fn play(world: World, options: &Options) -> Ended {
     let rig = Rig::found(world, options, &mut stream).await;
     rig.fleet.spoil_copies(options.spoils_copies() && options.seed >= single_faults());
     if options.seed >= single_faults() && options.seed % 10 == 9 {
-        // Too small for priming, which idle partitions then skip.
+        // Too small for a whole partition.
         rig.fleet.addrs().iter().for_each(|it| rig.fleet.resize(it, Some(200 << 30)));
+    }
+    if Stream::new(options.seed, &["healing"]).chance(500) {
+        // Condemned replicas then stay, and meet later faults.
+        rig.read("/autopilot/set?duty=heal&mode=advise&format=json").await;
     }
     let are_large = options.limits.iter().any(|it| it == AWAITS_CRCS);
     let mut run = Run {

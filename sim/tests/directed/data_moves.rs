@@ -1,7 +1,7 @@
 //! Moves of data replicas under overwrites: what proves them, and what a failure in their midst costs.
 
-use crate::support::led;
 use crate::support::partition::{AGED, TICK, YOUNG, on_partition};
+use crate::support::{SEC, led};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Ending, Evidence, Phase};
 use cfs_master::wire::opcode::Opcode;
@@ -70,7 +70,7 @@ fn under_overwrites_the_first_attempt_succeeds_whether_or_not_the_log_was_cut() 
 }
 
 #[test]
-fn a_move_that_restarts_waits_for_the_space_that_its_first_replica_reserved() {
+fn a_move_that_restarts_on_a_small_disk_fails_no_attempt() {
     on_partition(YOUNG, |it| async move {
         let (hosts, state) = (it.hosts().await, led(&it.cluster).await.1);
         let to = &state.data_nodes.values().find(|node| !hosts.contains(&node.addr)).unwrap().addr;
@@ -79,6 +79,38 @@ fn a_move_that_restarts_waits_for_the_space_that_its_first_replica_reserved() {
         it.ask(&format!("/dataReplica/add?id={}&addr={to}", it.id)).await;
         let moved = it.until_moved(false).await;
         assert_eq!((moved.ending, moved.last.attempts), (Ending::Done, vec![]));
+    });
+}
+
+#[test]
+fn a_replica_on_a_small_disk_gets_a_size_that_fits() {
+    on_partition(AGED, |it| async move {
+        let fleet = it.cluster.fleet();
+        for node in fleet.dump().iter().filter(|it| it.kind == Kind::Data) {
+            fleet.resize(&node.addr, Some(100 << 30));
+        }
+        it.pass(10).await;
+        it.decommission("").await;
+        it.until(Phase::Repairing, false).await;
+        it.write(Write::Overwrite).await;
+        let moved = it.until_moved(false).await;
+        assert_eq!((moved.ending, moved.last.attempts), (Ending::Done, vec![]));
+        let node = fleet.dump().into_iter().find(|it| it.addr == moved.last.to.addr).unwrap();
+        assert!((30..50).contains(&(node.parts[&it.id].total >> 30)));
+    });
+}
+
+#[test]
+fn a_new_partition_is_not_copied_while_clients_ask_for_all_its_hosts() {
+    on_partition(AGED, |mut it| async move {
+        it.ask("/dataPartition/create?name=vol1&count=1&force=true").await;
+        it.id = led(&it.cluster).await.1.data_partitions.keys().next_back().unwrap().0;
+        let created = it.cluster.world().now();
+        it.pass(10).await;
+        it.write(Write::Append).await;
+        it.decommission("").await;
+        it.until(Phase::Repairing, false).await;
+        assert!(it.cluster.world().now() - created > SEC * 75, "clients may read from it");
     });
 }
 

@@ -68,6 +68,23 @@ fn an_unmounted_disk_gets_no_replica() {
 }
 
 #[test]
+fn an_unmounted_disk_is_found_by_a_leader_that_has_missed_the_start() {
+    on_single_master(AGED, |it| async move {
+        use_both_disks(&it).await;
+        let (fleet, host) = (it.cluster.fleet(), it.hosts().await.remove(0));
+        it.kill(&host);
+        fleet.unmount(&host, "/disk1");
+        it.cluster.kill_master(0, Crash::Process);
+        it.start(&host);
+        it.pass(200).await;
+        it.cluster.start_master(0);
+        it.pass(30).await;
+        it.ask(GROW).await;
+        assert_eq!(fleet.breaches(), []);
+    });
+}
+
+#[test]
 fn an_outdated_replica_does_not_become_a_host() {
     on_partition(AGED, |it| async move {
         let (fleet, hosts) = (it.cluster.fleet(), it.hosts().await);
@@ -121,6 +138,27 @@ fn data_replicas_avoid_sharing_a_machine() {
                 dp.hosts
             );
         }
+    });
+}
+
+#[test]
+fn data_replicas_on_one_machine_are_separated_by_default() {
+    let conditions = vec![Condition::SharedMachines];
+    with_options(Options { data_nodes: 5, conditions, ..Options::calm() }, AGED, |it| async move {
+        let (hosts, (_, state)) = (it.hosts().await, led(&it.cluster).await);
+        let with = |new: &String, old: &String| {
+            Vec::from_iter(hosts.iter().filter(|it| *it != old).chain([new]).cloned())
+        };
+        let spare = state.data_nodes.values().map(|it| &it.addr).filter(|it| !hosts.contains(it));
+        let mut pairs = spare.flat_map(|new| hosts.iter().map(move |old| (new, old)));
+        let (new, old) = pairs.find(|it| refuse_same_machine(&with(it.0, it.1)).is_err()).unwrap();
+        it.ask(&format!("/dataReplica/add?id={}&addr={new}", it.id)).await;
+        it.until_moved(false).await;
+        it.ask(&format!("/dataReplica/delete?id={}&addr={old}", it.id)).await;
+        assert!(refuse_same_machine(&it.hosts().await).is_err());
+        it.pass(1_500).await;
+        let hosts = it.hosts().await;
+        assert!(refuse_same_machine(&hosts).is_ok(), "{hosts:?} share a machine");
     });
 }
 

@@ -1,7 +1,7 @@
 //! A yes means that clients keep working.
 
-use crate::support::led;
 use crate::support::partition::{AGED, OnPartition, on_partition, on_single_master};
+use crate::support::{led, reply};
 use cfs_sim::run::master_addr;
 use cfs_sim::world::Crash;
 
@@ -56,7 +56,13 @@ fn the_only_writable_partition_moves_once_clients_know_another() {
             it.ask(&format!("/admin/setDpRdOnly?id={id}&rdOnly=true")).await;
         }
         it.pass(100).await;
-        let hosts = it.hosts().await;
+        let (hosts, (_, state)) = (it.hosts().await, led(&it.cluster).await);
+        let spare = state.data_nodes.values().find(|it| !hosts.contains(&it.addr)).unwrap();
+        for (change, addr) in [("add", &spare.addr), ("delete", &hosts[2])] {
+            let request = format!("/dataReplica/{change}?id={}&addr={addr}", it.id);
+            let response = reply(&it.cluster, &it.env, &request).await;
+            assert!(response["msg"].as_str().unwrap().contains("only to this"), "{response}");
+        }
         it.ask(&format!("/dataPartition/decommission?id={}&addr={}", it.id, hosts[2])).await;
         it.pass(200).await;
         assert_eq!(it.hosts().await, hosts, "it has moved");

@@ -7,7 +7,9 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master;
 use crate::master::moves::Deletion;
+use crate::model::DataPartition;
 use crate::plan::placement::refuse_same_machine;
+use crate::plan::writes::Budgets;
 use crate::view::decommission_text::decommission_text;
 use crate::wire::reply::{ApiError, no_node};
 
@@ -43,6 +45,12 @@ pub const ROUTES: &[Route] = &[
         .to(&delete),
 ];
 
+/// These routes have no queue, so they refuse what a decommission would wait for.
+fn keep_writable(ctx: &Ctx, dp: &DataPartition) -> Result<(), ApiError> {
+    let verdict = look(ctx, |cluster| Budgets::of(cluster).leaves_another(cluster, dp));
+    verdict.map_err(|why| ApiError::internal(why.to_string()))
+}
+
 /// `/dataReplica/add`.
 pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
@@ -54,8 +62,11 @@ pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
         let hosts: Vec<String> = dp.hosts.iter().cloned().chain([addr.clone()]).collect();
         refuse_same_machine(&hosts)?;
     }
-    let (master, actor) = (&ctx.master, ctx.route.path);
-    match p.verifies_bytes()? {
+    let (master, actor, verifies_bytes) = (&ctx.master, ctx.route.path, p.verifies_bytes()?);
+    if !dp.has_host(&addr) {
+        keep_writable(&ctx, &dp)?;
+    }
+    match verifies_bytes {
         true => {
             master::moves::replicas::add_compared_data_replica(master, actor, id, &addr).await?
         }
@@ -100,9 +111,12 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.partition_id()?;
     let addr = ctx.addr(&p).await?;
-    known(&ctx, id)?;
+    let dp = known(&ctx, id)?;
     let raft_force = p.raft_force()?;
     let force = p.bool_val_or("force", false)?;
+    if dp.has_host(&addr) && !force && !raft_force {
+        keep_writable(&ctx, &dp)?;
+    }
     master::moves::replicas::delete_data_replica(
         &ctx.master,
         ctx.route.path,

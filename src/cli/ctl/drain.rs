@@ -8,7 +8,6 @@ use super::change::Change;
 use super::moves;
 use super::progress::{Poll, describe, follow};
 use super::request::{Request, to};
-use super::small_disks;
 use super::{Ctl, Outcome};
 use cfs_master::features::status::views::{DiskRow, NodeDetails, Work, WorkState};
 use cfs_master::model::BalancePlan;
@@ -238,10 +237,6 @@ impl Source<'_> {
         held: usize,
         request: Request,
     ) -> Result<Change<'c>, String> {
-        let warning = match held == 0 || request.path().starts_with("/metaNode") {
-            true => String::new(),
-            false => small_disks::warning(ctl, None, self.node).await,
-        };
         let plan: Vec<PlannedMove> =
             ctl.read(request.with("plan", true)).await.map_err(|it| it.text)?;
         let then = match self.disk {
@@ -250,7 +245,7 @@ impl Source<'_> {
             None => ", then remove it from the cluster",
         };
         let mut change = ctl.preview(format!(
-            "Drain {}: move {} of {}{then}.{}{warning}",
+            "Drain {}: move {} of {}{then}.{}",
             self.name(),
             plan.len(),
             count(held, "replica"),

@@ -80,7 +80,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Reader,
-        "list the data nodes on which a move can fill a disk",
+        "list the data nodes on which a moved replica may get a smaller size",
     )
     .reads(&[may("volume", Text)])
     .to(&small_disks::small_disks),

@@ -251,9 +251,7 @@ async fn create_replica(master: &Master, on: &str, disk: &str, dp: &DataPartitio
         return why.into();
     }
     let moment = master.moment();
-    let (state, id) = (&moment.state, dp.partition_id);
-    let size = state.volumes.get(&dp.vol_id).map_or(0, |volume| volume.data_partition_size);
-    let reports = master.reports();
+    let (id, reports) = (dp.partition_id, master.reports());
     let cluster = moment.view(&reports);
     let used = size_of(&cluster, id);
     let mut avoided = match Incoming::of(&cluster, Some(id)).full_disks(&cluster, on, used) {
@@ -267,9 +265,11 @@ async fn create_replica(master: &Master, on: &str, disk: &str, dp: &DataPartitio
         let all = cluster.data_node(on).disk_stats.iter().map(|it| it.disk_path.clone());
         avoided = all.filter(|it| it != disk).collect();
     }
+    let fit = master.live().moves.reservations.fit(&cluster, dp, on, &avoided);
+    avoided.extend(fit.smaller_disks);
     let request = CreateDataPartitionRequest {
         partition_id: id,
-        partition_size: size as i64,
+        partition_size: fit.bytes as i64,
         replica_num: i64::from(dp.replica_num),
         volume_id: dp.vol_name.to_string(),
         members: dp.peers.to_vec().into(),

@@ -1,7 +1,6 @@
 //! What the executor of moves decides and remembers between its requests and commits. No I/O.
 
 use super::changes::{may_come_back, stamp_at};
-use super::tracker::Priming;
 use super::{LeftoverKey, MetaMove};
 use crate::env::Mono;
 use crate::ids::{NodeId, PartitionId, Term};
@@ -209,7 +208,6 @@ impl Decisions<'_> {
             live.reports.data_partition_mut(mv.partition).remove_replica(&left.addr);
         }
         if let MoveChange::Created { disk, .. } = change {
-            live.moves.progress(mv).priming = Priming::Optional;
             live.moves.progress(mv).sources = Default::default();
             live.reports.assume_data_replica_created(mv.partition, &mv.to.addr, disk, now);
             if let Some(replica) =

@@ -3,7 +3,7 @@
 use super::LeftoverKey;
 use super::filling::appends::Sources;
 use crate::env::Mono;
-use crate::ids::{PartitionId, Term};
+use crate::ids::Term;
 use crate::master::live::Live;
 use crate::model::{Move, PartitionKey, Phase};
 use crate::plan::moves::leftover::Known;
@@ -15,9 +15,6 @@ use crate::wire::reply::ApiError;
 use rangemap::RangeSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-
-/// Twice the autopilot's longest backoff, so that its next move of the partition is primed.
-const OVERWRITE_COUNTS_FOR: Duration = Duration::from_secs(2 * 3_600);
 
 /// What a leader knows of moves besides their records.
 #[derive(Default)]
@@ -34,8 +31,6 @@ pub struct MoveTracker {
     /// Unanswered requests to clear a repairing flag, and until when each may still be executed.
     pub(super) reopenings: Vec<(PartitionKey, Duration)>,
     pub(super) reservations: Reservations,
-    /// Data partitions that were overwritten during a copy without priming, and until when they count as busy.
-    overwritten: BTreeMap<PartitionId, Duration>,
 }
 
 /// A move as this leader carries it out.
@@ -47,25 +42,11 @@ pub(super) struct MoveProgress {
     phase: (Phase, u32),
     pub(super) memory: Memory,
     pub(super) attempt: Attempt,
-    pub(super) priming: Priming,
     pub(super) sources: Sources,
     /// The failures of the move after its last search for a target in vain.
     pub(super) lacked_target: Option<u32>,
     /// With its text, which the released [`MoveTracker::waits_for`] lends.
     wait: Option<(Reason, Wait)>,
-}
-
-/// Whether the new replica may be copied without priming.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Priming {
-    /// Priming may have begun, also under another leader.
-    #[default]
-    Needed,
-    Optional,
-    /// At this applied index of the sources.
-    Skipped {
-        applied: u64,
-    },
 }
 
 impl MoveProgress {
@@ -117,15 +98,6 @@ impl Live {
 }
 
 impl MoveTracker {
-    pub(super) fn note_overwrite(&mut self, id: PartitionId, now: Duration) {
-        self.overwritten.retain(|_, until| now < *until);
-        self.overwritten.insert(id, now + OVERWRITE_COUNTS_FOR);
-    }
-
-    pub(super) fn was_overwritten(&self, id: PartitionId, now: Duration) -> bool {
-        self.overwritten.get(&id).is_some_and(|until| now < *until)
-    }
-
     /// Work on the moves begins, maybe not for the first time in this term: what was asked before the
     /// panic of a task may still be done.
     pub(crate) fn begin(&mut self, state: &State, term: Term, now: Duration) {
@@ -192,21 +164,5 @@ impl MoveTracker {
     /// Why the last request of the move failed.
     pub(super) fn fault(&self, mv: &Move) -> Option<ApiError> {
         self.get(mv)?.memory.fault.clone()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_overwrite_outlasts_a_backoff_and_then_expires() {
-        let (mut tracker, hour) = (MoveTracker::default(), Duration::from_secs(3_600));
-        tracker.note_overwrite(PartitionId(1), Duration::ZERO);
-        assert!(tracker.was_overwritten(PartitionId(1), hour * 3 / 2));
-        assert!(!tracker.was_overwritten(PartitionId(2), hour));
-        assert!(!tracker.was_overwritten(PartitionId(1), hour * 2));
-        tracker.note_overwrite(PartitionId(2), hour * 2);
-        assert_eq!(tracker.overwritten.len(), 1);
     }
 }

@@ -1,13 +1,14 @@
 //! Keeps the space that priming reserves within what a disk has free.
 //!
-//! A v3.5.3 data node reserves a whole partition size for a new replica that it reopens, until the copy has begun.
-//! While reservations exceed the free space, it refuses new data for every partition on that disk.
+//! A data node reserves the whole size of a new replica that it reopens, until the copy has begun. While reservations
+//! exceed the free space, it refuses new data for every partition on that disk. So a replica gets a size that fits.
 
+use super::room::{Incoming, size_of};
 use crate::capability::DISK_STATS;
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::limits::DATA_NODE_RESERVED;
-use crate::model::{Move, Volume};
+use crate::model::{DataPartition, Move, Volume};
 use crate::mutants::mutant;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -30,6 +31,11 @@ fn fits(bytes: u64, free: u64) -> bool {
     bytes.saturating_add(MARGIN) <= free
 }
 
+/// The size of a new replica that will hold `used` bytes. An eighth of what is left then stays free for others.
+fn size_within(whole: u64, used: u64, free: u64) -> u64 {
+    whole.min(used.saturating_add(free.saturating_sub(used) / 8 * 7))
+}
+
 /// The bytes that are available on a disk. A node before v3.5.1 reports only their sum, so they are estimated.
 pub fn free_on(cluster: &Cluster<'_>, addr: &str, path: &str) -> Option<u64> {
     let report = cluster.data_node(addr);
@@ -45,6 +51,28 @@ struct Disk {
     free: u64,
     /// The size and the end of each.
     held: BTreeMap<PartitionId, (u64, Duration)>,
+}
+
+impl Disk {
+    fn held(&self, now: Duration) -> u64 {
+        let lasting = self.held.values().filter(|(_, until)| now < *until);
+        lasting.map(|it| it.0).fold(0, u64::saturating_add)
+    }
+
+    fn free_without_held(&self, reported_free: u64, now: Duration) -> u64 {
+        match self.held(now) {
+            0 => reported_free,
+            held => self.free.min(reported_free.saturating_add(held)),
+        }
+    }
+}
+
+/// The largest size that a node's disks allow for a new replica.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Fit {
+    pub bytes: u64,
+    /// The disks that allow less.
+    pub smaller_disks: Vec<String>,
 }
 
 /// What a move would reserve.
@@ -63,10 +91,12 @@ impl Claim {
     pub fn of(cluster: &Cluster<'_>, mv: &Move) -> Option<Self> {
         let (state, node) = (cluster.state, &mv.to.addr);
         let path = state.data_partitions.get(&mv.partition)?.disk_on(node)?;
+        let whole = state.volumes.get(&mv.volume)?.data_partition_size;
+        let replica = cluster.reports.data_partition(mv.partition).and_then(|it| it.replica(node));
         Some(Self {
             partition: mv.partition,
             disk: (node.clone(), path.to_owned()),
-            bytes: state.volumes.get(&mv.volume)?.data_partition_size,
+            bytes: replica.filter(|it| !it.assumed).map_or(whole, |it| it.contents.total),
             reported_free: free_on(cluster, node, path)?,
             is_leader_new: cluster.now < cluster.reports.since() + HELD_FOR,
         })
@@ -78,6 +108,32 @@ impl Claim {
 pub struct Reservations(BTreeMap<(String, String), Disk>);
 
 impl Reservations {
+    /// For a new replica of the partition on this node, on a disk that is not `avoided`.
+    pub fn fit(
+        &self,
+        cluster: &Cluster<'_>,
+        dp: &DataPartition,
+        node: &str,
+        avoided: &[String],
+    ) -> Fit {
+        let whole = cluster.state.volumes.get(&dp.vol_id).map_or(0, |it| it.data_partition_size);
+        let incoming = Incoming::of(cluster, Some(dp.partition_id));
+        let size_on = |path: &str| {
+            let reported = free_on(cluster, node, path)
+                .filter(|_| !mutant!("a replica has its whole size on a small disk"))?;
+            let disk = self.0.get(&(node.to_owned(), path.to_owned()));
+            let free = disk.map_or(reported, |it| it.free_without_held(reported, cluster.now));
+            let free = free.saturating_sub(incoming.to(node, path)).max(DATA_NODE_RESERVED);
+            Some(size_within(whole, size_of(cluster, dp.partition_id), free))
+        };
+        let paths = cluster.data_node(node).disk_stats.iter().map(|it| &it.disk_path);
+        let usable = paths.filter(|it| !avoided.contains(it));
+        let sizes = Vec::from_iter(usable.filter_map(|it| Some((it, size_on(it)?))));
+        let bytes = sizes.iter().map(|it| it.1).max().or_else(|| size_on("")).unwrap_or(whole);
+        let smaller = sizes.into_iter().filter(|(_, size)| *size < bytes);
+        Fit { bytes, smaller_disks: smaller.map(|it| it.0.clone()).collect() }
+    }
+
     pub fn room(&mut self, claim: &Claim, now: Duration) -> Room {
         self.0.retain(|_, disk| {
             disk.held.retain(|_, (_, until)| now < *until);
@@ -85,10 +141,7 @@ impl Reservations {
         });
         let (free, held) = match self.0.get(&claim.disk) {
             Some(disk) if disk.held.contains_key(&claim.partition) => return Room::Enough,
-            Some(disk) => {
-                let held = disk.held.values().map(|it| it.0).fold(0, u64::saturating_add);
-                (disk.free.min(claim.reported_free.saturating_add(held)), held)
-            }
+            Some(disk) => (disk.free_without_held(claim.reported_free, now), disk.held(now)),
             None => (claim.reported_free, 0),
         };
         if !fits(claim.bytes, free) && !claim.is_leader_new {
@@ -109,7 +162,7 @@ impl Reservations {
     }
 }
 
-/// The data nodes with a disk that takes new replicas, but has no room to prime one of this volume.
+/// The data nodes with a disk that takes new replicas, but less than a whole one of this volume.
 pub fn small_nodes<'a>(cluster: &Cluster<'a>, volume: &Volume) -> Vec<&'a str> {
     let is_small = |free: u64| free > DATA_NODE_RESERVED && !fits(volume.data_partition_size, free);
     let nodes = cluster.state.data_nodes.values().map(|it| it.addr.as_str());
@@ -130,6 +183,17 @@ mod tests {
             reported_free: reported_gib << 30,
             is_leader_new: false,
         }
+    }
+
+    #[test]
+    fn a_new_replica_can_be_primed_and_holds_its_data() {
+        let whole = 120 << 30;
+        for (used, spare) in (0..120).flat_map(|used| (10..200).map(move |it| (used, it))) {
+            let (used, free) = (used << 30, (used + spare) << 30);
+            let size = size_within(whole, used, free);
+            assert!(fits(size, free) && size > used, "{used} of {free}: {size}");
+        }
+        assert_eq!(size_within(whole, 0, 140 << 30), whole);
     }
 
     #[test]

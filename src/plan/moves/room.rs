@@ -85,7 +85,7 @@ impl Incoming {
         *sum = sum.saturating_add(bytes);
     }
 
-    fn to(&self, node: &str, disk: &str) -> u64 {
+    pub(super) fn to(&self, node: &str, disk: &str) -> u64 {
         let of = |disk| self.0.get(&(node.to_owned(), disk)).copied().unwrap_or_default();
         of(None).saturating_add(of(Some(disk.to_owned())))
     }

@@ -15,21 +15,33 @@ struct Return {
     is_loading: bool,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct Offer {
+    at: Duration,
+    /// The partition was created then.
+    is_first: bool,
+}
+
 /// Times are monotonic. A clone costs nothing.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Arrivals {
     nodes: OrdMap<String, Return>,
-    partitions: OrdMap<PartitionId, Duration>,
+    partitions: OrdMap<PartitionId, Offer>,
 }
 
 impl Arrivals {
     pub(super) fn created(&mut self, id: PartitionId, now: Duration) {
+        self.offered_again(id, now);
+        self.partitions.insert(id, Offer { at: now, is_first: true });
+    }
+
+    pub(super) fn offered_again(&mut self, id: PartitionId, now: Duration) {
         while let Some(&(old, _)) =
-            self.partitions.get_min().filter(|it| it.1 + CLIENTS_KNOW_AFTER < now)
+            self.partitions.get_min().filter(|it| it.1.at + CLIENTS_KNOW_AFTER < now)
         {
             self.partitions.remove(&old);
         }
-        self.partitions.insert(id, now);
+        self.partitions.insert(id, Offer { at: now, is_first: false });
     }
 
     pub(super) fn returned(&mut self, addr: &str, at: Duration, is_loading: bool) {
@@ -37,7 +49,12 @@ impl Arrivals {
     }
 
     pub(super) fn is_new(&self, id: PartitionId, now: Duration) -> bool {
-        self.partitions.get(&id).is_some_and(|at| now < *at + CLIENTS_KNOW_AFTER)
+        self.partitions.get(&id).is_some_and(|it| now < it.at + CLIENTS_KNOW_AFTER)
+    }
+
+    /// Known for as long as some clients may not have the partition in their view.
+    pub fn created_at(&self, id: PartitionId) -> Option<Duration> {
+        self.partitions.get(&id).filter(|it| it.is_first).map(|it| it.at)
     }
 
     pub(super) fn is_loading(&self, addr: &str) -> bool {
@@ -47,6 +64,6 @@ impl Arrivals {
     /// When the partition was created or a host came back, whichever is later.
     pub fn last(&self, dp: &DataPartition) -> Option<Duration> {
         let returns = dp.hosts.iter().filter_map(|it| self.nodes.get(it)).map(|it| it.at);
-        returns.chain(self.partitions.get(&dp.partition_id).copied()).max()
+        returns.chain(self.partitions.get(&dp.partition_id).map(|it| it.at)).max()
     }
 }

@@ -98,13 +98,9 @@ impl DataPartitionReports {
         Some(if used == self.more.agreed { 0 } else { used })
     }
 
-    /// Bytes of the partition as last reported; `None` before a report.
+    /// The size of the smallest replica; `None` before a report.
     pub fn total(&self) -> Option<u64> {
-        self.replicas
-            .iter()
-            .filter(|r| !r.assumed)
-            .max_by_key(|r| r.heard_at())
-            .map(|r| r.contents.total)
+        self.replicas.iter().filter(|r| !r.assumed).map(|r| r.contents.total).min()
     }
 
     /// It was created a moment ago and its replicas had no time to report a leader.

@@ -115,6 +115,6 @@ impl Reports {
 
     /// Clients are no longer steered away from this partition.
     pub fn offer_partition_again(&mut self, id: PartitionId, now: Duration) {
-        self.arrivals.created(id, now);
+        self.arrivals.offered_again(id, now);
     }
 }

@@ -22,7 +22,6 @@ const MOUNTED: &str = "mounted";
 const MOUNTS: u64 = 3;
 /// The effects of work on clients have ended by then.
 const AFTERMATH: u64 = 70;
-const SMALL_DISK_GIB: u64 = 100;
 
 impl Desk {
     /// One procedure beside the mounts of a new volume.
@@ -56,15 +55,12 @@ impl Desk {
         self.delete(MOUNTED).await
     }
 
-    /// In half of the runs a disk has room to prime one replica, or none. The manual then rules out overwrites.
+    /// In half of the runs a disk has room to prime one whole replica, or none.
     fn size_disks(&mut self) {
-        let sizes = [None, None, Some(200), Some(SMALL_DISK_GIB)];
+        let sizes = [None, None, Some(200), Some(100)];
         let gib = *Stream::new(self.options.seed, &["disks"]).pick(&sizes);
         for node in self.nodes(Kind::Data) {
             self.fleet().resize(&node.addr, gib.map(|it| (2 * it) << 30));
-        }
-        if gib == Some(SMALL_DISK_GIB) {
-            self.writer = None;
         }
     }
 

@@ -3,7 +3,6 @@
 use crate::cli::arguments;
 use crate::cli::ctl::progress::{Poll, follow};
 use crate::cli::ctl::request::{Request, to};
-use crate::cli::ctl::small_disks;
 use crate::cli::ctl::{Ctl, Outcome};
 use cfs_master::api::{auth_key, table};
 use cfs_master::features::status::views::{Summary, VolumeRow, Work};
@@ -142,12 +141,8 @@ impl Set {
             owner.as_ref().map(|it| format!("\n  owner: from {} to {it}", now.owner)),
             forbidden.map(|it| format!("\n  forbidden: {it}")),
         ];
-        let warning = match replicas.is_some_and(|it| it > now.replicas) {
-            true => small_disks::warning(ctl, Some(name), "").await,
-            false => String::new(),
-        };
         let change = ctl.preview(format!(
-            "Change volume {name}:{}{options}{warning}",
+            "Change volume {name}:{}{options}",
             lines.into_iter().flatten().collect::<String>()
         ));
         change.confirm(*yes || replicas.is_none_or(|it| it >= now.replicas))?;

@@ -225,7 +225,7 @@ async fn verify(own: String, served: Option<Catalog>) {
     }
     match outcome {
         Ok(()) => println!(
-            "The takeover is complete. Next, look for stale blocks: cfs-master ctl scrub --deep"
+            "The takeover is complete. A deep scrub looks for stale blocks: cfs-master ctl scrub --status"
         ),
         Err(why) => println!("warning: {why}"),
     }

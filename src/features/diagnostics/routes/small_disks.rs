@@ -1,4 +1,4 @@
-//! `/smallDisks`: the data nodes on which priming a replica of one volume, or of any, would fill a disk.
+//! `/smallDisks`: the data nodes with a disk that has less than a partition size free, of one volume or of any.
 
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;

@@ -10,7 +10,7 @@ use crate::ids::Term;
 use crate::master::Master;
 use crate::master::moves::changes::change_move;
 use crate::master::replica::on;
-use crate::model::{Duty, Move, Phase, Task};
+use crate::model::{Move, Phase, Task};
 use crate::mutants::mutant;
 use crate::plan::data_partition::live_hosts;
 use crate::plan::fence::{self, APPENDS_CONTINUE, Fence};
@@ -104,8 +104,7 @@ pub(crate) async fn confirm(master: &Master, mv: &Move) -> Result<(), ApiError> 
 pub(super) fn complete(target: Target<'_>, proof: &mut Proof) {
     if Fence::of(target.mv).is_on && proof.is_made {
         proof.source_bytes = target.master.live().moves.progress(target.mv).sources.bytes;
-        // A backup would keep a full disk full.
-        proof.is_complete &= target.mv.duty == Some(Duty::Space);
+        proof.is_complete = false;
     }
 }
 

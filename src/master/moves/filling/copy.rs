@@ -3,7 +3,6 @@
 //! The step keeps nothing but what the replica holds, so the next leader goes on where it stopped.
 
 use super::prime::{FIRST_JOINING, RAFT_STARTS_AFTER};
-use super::reservation::{missed_overwrites, note_copied};
 use super::target::Target;
 use crate::model::Baseline;
 use crate::mutants::mutant;
@@ -69,9 +68,6 @@ pub(crate) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
             reopen_tiny_extents(target, &lacking).await?;
         }
         for (batch, bytes) in batches(&lacking) {
-            if let Some(why) = missed_overwrites(target).await? {
-                return Ok(Reached::Flawed(why));
-            }
             let own = batch.iter().filter(|extent| !Extent::SHARED.contains(&extent.id));
             let order = RepairExtentsRequest {
                 extents_to_be_created: own.cloned().collect(),
@@ -92,9 +88,6 @@ pub(crate) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
             });
         }
     };
-    if let Some(why) = missed_overwrites(target).await? {
-        return Ok(Reached::Flawed(why));
-    }
     Ok(Reached::Copied { bytes, baseline: start_raft(target).await? })
 }
 
@@ -205,7 +198,6 @@ async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, ApiError> {
 /// An older node starts raft at its next check of the sizes, whatever it is told. The reload has to follow that:
 /// before it, the node would reserve a partition size. The verification finds a copy that landed in between.
 async fn let_raft_start(target: Target<'_>) -> Result<(), ApiError> {
-    note_copied(target);
     target.master.env.sleep(RAFT_STARTS_AFTER + CHECK_ENDS_WITHIN).await;
     let all = Vec::from_iter(target.from.iter().chain([&target.mv.to.addr]).cloned());
     let has_started = target.replicas().pass_markers(&all).await;

@@ -48,12 +48,15 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
     let (_, applied) = replicas.applied_range(from).await?;
     // Beside a silent member a single replica commits nothing.
     let is_alone = from.len() == 1 && target.has_all_hosts();
-    let wants_snapshot = applied > ENTRIES_RETAINED
+    let needs_snapshot = applied > ENTRIES_RETAINED
         && !is_alone
         && !target.mv.transfer.skips_priming
         && !mutant!("a replica gets its snapshot after the copy");
-    let needs_snapshot = wants_snapshot && reservation::await_turn(target).await?;
     if needs_snapshot {
+        if !reservation::await_turn(target).await? {
+            let why = format!("the disk of the new replica on {} has filled up", target.addr());
+            return Ok(Reached::Flawed(ApiError::internal(why)));
+        }
         take_snapshot(target).await?;
     }
     if is_ordinary(target).await? {
@@ -71,9 +74,6 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
             "some replicas on {} are behind the raft log",
             from.join(", ")
         )));
-    }
-    if wants_snapshot && !needs_snapshot {
-        reservation::note_skipped(target, applied);
     }
     let mut is_empty = target.bytes(1, u64::MAX).await? == 0;
     if needs_snapshot && !mutant!("tiny extents are not locked") {
@@ -117,8 +117,8 @@ async fn await_fence(target: Target<'_>) -> Result<(), ApiError> {
     target.pause(true).await
 }
 
-/// Clients that knew the node's earlier replica would read stale bytes from the copy. While the replica
-/// is empty, it refuses their reads.
+/// Clients that list the node as a host would read stale bytes from the copy. While the replica is empty,
+/// it refuses their reads.
 async fn outwait_old_views(target: Target<'_>) -> Result<(), ApiError> {
     let (env, to) = (&target.master.env, target.addr());
     let left = || known_for_secs(&target.master.moment().view(&target.master.reports()), target.mv);
