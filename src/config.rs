@@ -167,7 +167,7 @@ pub struct Config {
     /// `authNodeCertFile`, where auth nodes are asked over HTTPS.
     pub auth_node_certificate: Option<PathBuf>,
 
-    /// `backupDir`, `backupInterval` and `backupsKept`; `None` without the first one.
+    /// `backupDir`, `backupInterval` and `backupsKept`; `None` if the first one is `none`.
     pub backups: Option<Backups>,
 
     /// `exporterEnable`: `/metrics` is served.
@@ -504,7 +504,7 @@ fn port(r: &Reader<'_>, key: &'static str) -> Result<u16, ConfigError> {
     text.parse().map_err(|_| r.error(key, format_args!("a port from 0 to 65535, found {text:?}")))
 }
 
-/// The keys are read even without `backupDir`, so that they are known.
+/// The keys are read even if backups are off, so that they are known.
 fn backups(r: &Reader<'_>) -> Result<Option<Backups>, ConfigError> {
     let interval = r.integer_in("backupInterval", 1..=i64::from(u32::MAX), 86_400_u32)?;
     let kept = r.integer_in("backupsKept", 1..=1 << 20, 7)?;

@@ -413,7 +413,7 @@ fn page() -> String {
 
 The HTTP API by topic. Pass parameters in the query string or, for POST and PUT, as form data.
 Parameters in brackets are optional. `=N` is a number and `=BOOL` is `true` or `false`; all others are
-strings. The listed [role](../operating/access-control.md#roles) is required when access control is enforced.
+strings. The listed [role](../operating/access-control.md#roles) is required unless access control is `off` or `warn`.
 `/openapi.json` also describes value ranges, auth tickets, rate limits and responses.
 "
     .to_owned();
@@ -442,7 +442,8 @@ fn row(route: &Route) -> String {
     let (path, purpose) = (route.path, route.purpose);
     let role = match route.unless {
         Some(unless) => {
-            let values = unless.values.join(", ");
+            let values = unless.values.iter().map(|it| if it.is_empty() { "absent" } else { it });
+            let values = Vec::from_iter(values).join(", ");
             format!(
                 "{}; {} unless `{}` is {values}",
                 route.role.text(),

@@ -156,7 +156,6 @@ pub struct ApprovedStop {
     pub by: String,
     /// What told the process from its successor, if the leader knew.
     pub instance: Option<String>,
-    pub has_restarted: bool,
 }
 
 /// The released name of [`Silence`].

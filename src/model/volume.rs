@@ -158,8 +158,6 @@ const NO_LIMIT: u64 = 1 << 35;
 impl Volume {
     /// `DpRepairBlockSize` of a volume that says nothing, bytes.
     pub const REPAIR_BLOCK_SIZE: u64 = 131_072;
-    /// Longest time that deleted files are kept, minutes.
-    pub const TRASH_INTERVAL_MAX: i64 = 525_600;
 
     /// A hot volume with three replicas in the given class, and defaults for the rest.
     pub fn new(

@@ -202,9 +202,13 @@ pub fn plan_with(cluster: &Cluster<'_>, orders: &Orders) -> Plan {
     let unseen: Vec<PartitionId> =
         cluster.reports.newcomers.asked_for.iter().filter(is_unseen).copied().collect();
     let newcomers = &cluster.reports.newcomers;
-    let starting = newcomers.starts.keys().chain(newcomers.held(cluster.now));
-    let starting = starting
-        .filter(|(kind, addr)| !reports(cluster, *kind, addr) && !silent.contains(addr))
+    let held = newcomers.held(cluster.now).filter_map(|(kind, addr)| Some(((*kind)?, addr)));
+    let starting = newcomers
+        .starts
+        .keys()
+        .map(|(kind, addr)| (*kind, addr))
+        .chain(held)
+        .filter(|(kind, addr)| !reports(cluster, *kind, addr) && !silent.contains(*addr))
         .map(|(_, addr)| addr.clone());
     let starting: Vec<String> = starting.filter(|_| is_restored).collect();
     let first = [

@@ -30,7 +30,7 @@ pub fn approved_stops(
     wall_secs: i64,
 ) -> impl Iterator<Item = (&str, &ApprovedStop)> {
     let all = state.quiets.values().filter_map(|it| Some((it.name.as_str(), it.stop.as_ref()?)));
-    all.filter(move |(_, it)| it.until > wall_secs && !it.has_restarted)
+    all.filter(move |(_, it)| it.until > wall_secs)
 }
 
 /// The other nodes and masters that count as down when these stop. Within a maintenance, only approvals do.

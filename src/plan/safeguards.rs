@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Safeguards {
-    /// `None`: it has no `backupDir`.
+    /// `None`: its backups are off.
     pub backups: Option<Backups>,
     /// Unix seconds.
     pub certificate_ends: Option<i64>,

@@ -9,6 +9,7 @@ use crate::cluster::Cluster;
 use crate::copies::{VIEWS_RENEWED_SECS, ended_within, pauses_appends};
 use crate::fence::Fence;
 use crate::ids::{PartitionId, VolumeId};
+use crate::maintenance::approved_stops;
 use crate::model::{DataPartition, Duty, Move, PartitionKind, PastMove, Phase, Volume};
 use crate::moves::precedence::is_stalled;
 use crate::moves::room::has_free_space;
@@ -69,17 +70,21 @@ fn first_views_at(cluster: &Cluster<'_>) -> Duration {
 
 /// Some clients of the volume may not know yet what happened at this time.
 fn is_news(cluster: &Cluster<'_>, facts: &Facts, at: Duration) -> bool {
-    let age = cluster.now.saturating_sub(at);
+    cluster.now.saturating_sub(at) < CLIENTS_KNOW_AFTER && follows_first_view(cluster, facts, at)
+}
+
+fn follows_first_view(cluster: &Cluster<'_>, facts: &Facts, at: Duration) -> bool {
     let volume_age_secs = facts.create_time.abs_diff(cluster.wall_secs);
-    age < CLIENTS_KNOW_AFTER && age.as_secs() + FIRST_VIEW_SECS < volume_age_secs
+    cluster.now.saturating_sub(at).as_secs() + FIRST_VIEW_SECS < volume_age_secs
 }
 
 /// For how much longer some client may lack the new partition in its view, seconds.
 pub(crate) fn new_for_secs(cluster: &Cluster<'_>, dp: &DataPartition) -> u64 {
     let Some(volume) = cluster.state.volumes.get(&dp.vol_id) else { return 0 };
     let created = cluster.reports.arrivals.created_at(dp.partition_id);
-    let news = created.filter(|at| is_news(cluster, &Facts::of(cluster, volume), *at));
-    news.map_or(0, |at| (at + CLIENTS_KNOW_AFTER).saturating_sub(cluster.now).as_secs())
+    let later = created.filter(|at| follows_first_view(cluster, &Facts::of(cluster, volume), *at));
+    let secs = aftermath_secs(cluster, false).unsigned_abs();
+    later.map_or(0, |at| secs.saturating_sub(cluster.now.saturating_sub(at).as_secs()))
 }
 
 /// Clients learn of their volume's storage class within this time.
@@ -154,6 +159,8 @@ pub struct Budgets {
     volumes: BTreeMap<VolumeId, Disturbed>,
     /// A node has lately been prepared for a restart.
     has_restart: bool,
+    /// The nodes whose stop is approved.
+    stopping: Vec<String>,
 }
 
 /// Whether the clients of a volume can write new data, with the views that they may hold.
@@ -173,7 +180,8 @@ impl Budgets {
             .autopilot
             .as_ref()
             .is_some_and(|it| Kept::of(it).is_restart_planned(cluster.wall_secs));
-        let mut all = Self { has_restart, ..Self::default() };
+        let stopping = approved_stops(state, cluster.wall_secs).map(|it| it.0.to_owned()).collect();
+        let mut all = Self { has_restart, stopping, ..Self::default() };
         let counts = |mv: &Move| {
             mv.kind == PartitionKind::Data && mv.phase != Phase::Waiting && !is_stalled(state, mv)
         };
@@ -219,7 +227,7 @@ impl Budgets {
         disturbed.allows_another.take();
     }
 
-    /// No client has dropped the partition or has an outdated view of it.
+    /// No client has dropped the partition, is about to, or has an outdated view of it.
     fn is_known(&self, cluster: &Cluster<'_>, dp: &DataPartition, facts: &Facts) -> bool {
         // A new leader does not know what the last one has told clients for a restart.
         let unseen = self.has_restart.then(|| first_views_at(cluster));
@@ -229,6 +237,7 @@ impl Budgets {
         !is_new
             && !is_being_reopened(cluster, dp.vol_id)
             && !is_avoided(cluster, dp)
+            && !self.stopping.iter().any(|it| dp.has_host(it))
             && self
                 .volumes
                 .get(&dp.vol_id)

@@ -44,14 +44,10 @@ impl Trust {
         Self { env, identity, replica_port, access, confirmed: Mutex::default() }
     }
 
-    pub fn is_guarded(&self) -> bool {
-        (self.access.is_guarded)()
-    }
-
     /// Whether a frame with this claim is taken.
     pub(crate) async fn admits(&self, claim: Claim) -> bool {
         let is_known = || self.confirmed.lock().get(&claim.id) == Some(&claim.token);
-        if !self.is_guarded() || is_known() {
+        if !(self.access.is_guarded)() || is_known() {
             return true;
         }
         // Boxed: it is rare, and each connection would carry its size.

@@ -157,9 +157,11 @@ impl State {
         let mut disks = self.disks(node);
         let replicas = node.capacity.iter().flat_map(|_| &node.replicas);
         let reserving = replicas.filter(|(_, it)| it.is_new && it.reserves);
-        for part in reserving.filter_map(|(pid, _)| node.view.parts.get(pid)) {
+        for (pid, part) in reserving.filter_map(|(pid, _)| node.view.parts.get_key_value(pid)) {
+            // The bytes of its partition count from its creation.
             for disk in disks.iter_mut().filter(|it| it.disk_path == part.disk) {
-                disk.available = disk.available.saturating_sub(part.total);
+                disk.available =
+                    disk.available.saturating_sub(part.total.saturating_sub(self.usage(*pid).0));
             }
         }
         disks

@@ -32,6 +32,8 @@ def prepare(run: Run, cases: list[Case]) -> None:
         volumes += pool.map(lambda layout: Volume(cluster, layout), layouts[1:])
     run.volumes = dict(zip(layouts, volumes, strict=True))
     cluster.masters.get("/cluster/freeze", enable=True)  # No further partitions are created.
+    if not cluster.is_go:  # Most cases repair by hand what they have broken.
+        cluster.masters.get("/autopilot/set", duty="heal", mode="advise", format="json")
     for volume in sorted(volumes, key=lambda volume: volume.layout.is_tiny):
         volume.fill()
 

@@ -118,6 +118,8 @@ fn a_new_node_waits_for_its_admission() {
         {
             let add = format!("/{path}/add?addr=192.168.1.1:{port}&mediaType=1");
             assert_eq!(other.code(&add.replace("1.1:", "1.2:")).await, NO_LEADER, "it has joined");
+            let held = it.ask("/admit?format=json").await.to_string();
+            assert!(held.contains(&format!("192.168.1.2:{port}")), "{held}");
             it.ask(&format!("/admit?addr=192.168.1.1:{port}&format=json")).await;
             assert_eq!(other.code(&add).await, NO_LEADER);
             assert_eq!(node.code(&add).await, 0, "{add}");
@@ -150,6 +152,20 @@ fn an_upgraded_cluster_keeps_its_programs_and_shuts_out_the_rest() {
         assert!(early["msg"].as_str().unwrap().contains("every object node"), "{early}");
         it.pass(300).await;
         assert_eq!([gateway.code("/s3/qos/get").await, cli.code("/s3/qos/get").await], [0, 0]);
+        it.pass(1_800).await;
+        let late = Caller::new(&it, 5, SDK).await;
+        for _ in 0..2 {
+            late.get("/s3/qos/get").await;
+            it.pass(300).await;
+        }
+        let state = led(&it.cluster).await.1;
+        for (caller, gets_keys) in [(&gateway, true), (&late, false)] {
+            let mut caller = Caller { env: caller.env.clone(), headers: caller.headers.clone() };
+            caller.headers.push(("Skip-Owner-Validation", "true".into()));
+            let view = caller.get("/client/vol?name=vol1").await.to_string();
+            let secret = &state.volume_by_name("vol1").unwrap().oss_secret_key;
+            assert_eq!(view.contains(secret), gets_keys);
+        }
         end_the_week(&it).await;
         assert_eq!([gateway.code(&key).await, mount.code(&key).await], [0, 0], "they are cut off");
         assert_eq!(gateway.code(&format!("{BUCKET}late")).await, 0);

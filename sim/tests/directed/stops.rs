@@ -75,6 +75,27 @@ fn the_only_writable_partition_moves_once_clients_know_another() {
 }
 
 #[test]
+fn no_move_takes_the_partition_that_an_approval_relies_on() {
+    on_single_master(AGED, |it| async move {
+        it.ask("/cluster/freeze?enable=true").await;
+        let (hosts, (_, state)) = (it.hosts().await, led(&it.cluster).await);
+        let spare = state.data_nodes.values().find(|it| !hosts.contains(&it.addr)).unwrap();
+        let others = state.data_partitions.values().filter(|dp| dp.partition_id.0 != it.id);
+        for dp in others.filter(|dp| !dp.has_host(&spare.addr)) {
+            it.ask(&format!("/admin/setDpRdOnly?id={}&rdOnly=true", dp.partition_id)).await;
+        }
+        it.pass(100).await;
+        let question = format!("/okToStop?addr={}&reserve=true&format=json", spare.addr);
+        assert_eq!(it.ask(&question).await["Ok"], true);
+        it.ask(&format!("/dataPartition/decommission?id={}&addr={}", it.id, hosts[2])).await;
+        it.pass(280).await;
+        assert_eq!(it.hosts().await, hosts);
+        it.pass(300).await;
+        assert!(!it.hosts().await.contains(&hosts[2]));
+    });
+}
+
+#[test]
 fn no_stop_is_approved_before_clients_know_that_a_volume_is_writable_again() {
     on_single_master(AGED, |it| async move {
         it.ask("/dataPartition/create?name=vol1&count=10&force=true").await;

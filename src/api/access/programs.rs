@@ -3,6 +3,7 @@
 //! A request's headers prove nothing. They only keep scripts and scanners from passing for programs while an
 //! upgraded cluster still has to serve whoever it served before.
 
+use crate::api::handlers::look;
 use crate::api::request::Ctx;
 use crate::api::route::{NewNode, Role};
 use crate::env::Mono;
@@ -10,6 +11,7 @@ use crate::master::stages;
 use crate::model::Mode;
 use crate::model::protection::{PROGRAM_ADDRESSES_MAX, Program, Stage, is_of_csi};
 use crate::mutants::mutant;
+use crate::plan::unrecorded::former_id;
 use crate::state::State;
 use crate::wire::reply::{ApiError, code, printable};
 use parking_lot::Mutex;
@@ -61,8 +63,11 @@ fn looks_like(ctx: &Ctx, state: &State, program: Program) -> bool {
     match program {
         Program::Csi => {
             let volume = ctx.volume().and_then(|name| state.volume_by_name(&name));
+            // A StorageClass can choose the names.
+            let may_have_any =
+                state.access_mode() == Mode::Learn || ctx.asker.is_known_as(state, program);
             ctx.header("user-agent").starts_with("Go-http-client")
-                && (volume.is_some_and(|it| is_of_csi(it))
+                && (volume.is_some_and(|it| may_have_any || is_of_csi(it))
                     || (ctx.route.role == Role::ObjectNode && is_creation_by_csi(ctx)))
         }
         _ => is_from_sdk(ctx),
@@ -136,15 +141,18 @@ pub fn disables_itself(ctx: &Ctx) -> bool {
 pub async fn admit(ctx: &Ctx, state: &State, node: NewNode) -> Result<(), ApiError> {
     let addr = ctx.resolved(&ctx.glimpse("addr")).await;
     let is_own = ctx.asker.is_at(&addr);
-    let is_registered = match node {
-        NewNode::Storage(kind) => state.peer(kind, &addr).is_some(),
-        NewNode::Helper => {
+    let kind = if let NewNode::Storage(kind) = node { Some(kind) } else { None };
+    let is_registered = match kind {
+        Some(kind) => state.peer(kind, &addr).is_some(),
+        None => {
             state.lc_nodes.contains_key(&addr)
                 || state.flash_nodes.values().any(|it| it.addr == addr)
         }
     };
+    // It came after the backup, and raft groups have it as a member.
+    let is_member = |kind| look(ctx, |it| former_id(it, kind, &addr)).is_some();
     let is_expected = state.admissions.contains_key(&addr)
-        || (state.restored.is_some() && is_from_sdk(ctx))
+        || (state.restored.is_some() && kind.is_some_and(is_member))
         || mutant!("any caller may become a node");
     if (is_own && is_expected) || (is_registered && passes_for(ctx, state, Program::Node)) {
         return Ok(());
@@ -157,10 +165,8 @@ pub async fn admit(ctx: &Ctx, state: &State, node: NewNode) -> Result<(), ApiErr
             stages::trust_node(&ctx.master, &ctx.asker.addr).await
         };
     }
-    if let NewNode::Storage(kind) = node
-        && is_own
-    {
-        ctx.master.live().reports.newcomers.hold((kind, addr.clone()), ctx.master.env.now().0);
+    if is_own {
+        ctx.master.live().reports.newcomers.hold(kind, &addr, ctx.master.env.now().0);
     }
     ctx.service.guard.count(ctx, (Role::Node, ""), state.access_mode());
     let cure = match is_own {
@@ -183,11 +189,19 @@ pub async fn note_object_node(ctx: &Ctx) {
     }
     let is_proven = || {
         ctx.asker.is_known_as(&state, Program::Mount)
-            || ctx.service.habits.polls_regularly(&ctx.asker.addr, ctx.master.env.now())
+            || (stages::has_just_begun(&ctx.master, &state)
+                && ctx.service.habits.polls_regularly(&ctx.asker.addr, ctx.master.env.now()))
     };
     if is_learning && is_proven() {
         stages::learn(&ctx.master, &ctx.asker.addr, Program::ObjectNode).await;
     }
+}
+
+/// Whether the caller gets the keys of any volume, which object nodes accept.
+pub fn gets_volume_keys(ctx: &Ctx, state: &State) -> bool {
+    passes_for(ctx, state, Program::ObjectNode)
+        && (ctx.asker.is_known_as(state, Program::ObjectNode)
+            || stages::has_just_begun(&ctx.master, state))
 }
 
 /// The caller may be an object node, which ignores the path of a permission.

@@ -88,8 +88,7 @@ pub async fn vol(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     let (reply, partitions) = ctx.master.volume_views(name)?;
     // An object node accepts a volume's own keys. A plain mount sends an authKey, and needs none.
-    let is_object_node =
-        || skip && programs::passes_for(&ctx, &ctx.master.state(), Program::ObjectNode);
+    let is_object_node = || skip && programs::gets_volume_keys(&ctx, &ctx.master.state());
     let reply =
         if ctx.gets(Owner, name) || is_object_node() { &reply.whole } else { reply.redacted() };
     if record.authenticate && !skip {

@@ -59,7 +59,7 @@ pub fn only_reads(ctx: &Ctx) -> bool {
     let Ok(form) = &ctx.form.explicit else { return route.effect == Effect::Read };
     let is_off =
         |param: &str| form.get(param).is_empty() || parse_bool(form.get(param)) == Ok(false);
-    route.effect == Effect::Read
+    (route.effect == Effect::Read && route.unless.is_none())
         || (declares(route, PLAN) && parse_bool(form.get(PLAN)) == Ok(true))
         || is_dry_run(ctx)
         || route.acts_with.is_some_and(is_off)

@@ -166,8 +166,7 @@ impl Command {
                     .request("/okToStop", &listed(nodes))
                     .given("rack", rack)
                     .given("zone", zone)
-                    .given("reserve", &(!ctl.dry_run).then_some(true))
-                    .given("waiting", &wait.then_some(true));
+                    .given("reserve", &(!ctl.dry_run).then_some(true));
                 match wait {
                     true => show_verdict(
                         &Patience::STOP.ask(&ctl.client, &ctl.formatted(request)).await?,

@@ -19,11 +19,12 @@ const LOOKS_EVERY: Duration = Duration::from_secs(60);
 /// How often it checks whether a restore has finished.
 const WAKES_EVERY: Duration = Duration::from_secs(2);
 const END: &str = ".backup.gz";
+const UNFINISHED: &str = ".unfinished";
 
 /// Writes a file that is either the old one or the whole new one, and that only its owner reads.
 pub fn write_whole(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut unfinished = path.as_os_str().to_owned();
-    unfinished.push(".unfinished");
+    unfinished.push(UNFINISHED);
     let unfinished = PathBuf::from(unfinished);
     let mut file =
         OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
@@ -61,7 +62,7 @@ pub async fn back_up_regularly(master: Arc<Master>) {
                 } else {
                     fs::create_dir_all(&now.dir).map(|()| None)
                 };
-                let all = listed(&now.dir, &own).unwrap_or_default();
+                let all = listed(&now.dir, &own, END).unwrap_or_default();
                 (made, all.iter().filter_map(|path| written(path).ok()).max())
             });
             let (made, last) = done.await.unwrap_or_else(|why| (Err(io::Error::other(why)), None));
@@ -96,11 +97,11 @@ fn written(path: &Path) -> io::Result<SystemTime> {
     fs::metadata(path)?.modified()
 }
 
-/// The backups whose names begin with `own`.
-fn listed(dir: &Path, own: &str) -> io::Result<Vec<PathBuf>> {
+/// The files whose names begin with `own`, and have this end.
+fn listed(dir: &Path, own: &str, end: &str) -> io::Result<Vec<PathBuf>> {
     let is_own = |path: &PathBuf| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        name.starts_with(own) && name.ends_with(END)
+        name.starts_with(own) && name.ends_with(end)
     };
     Ok(fs::read_dir(dir)?.filter_map(|entry| Some(entry.ok()?.path())).filter(is_own).collect())
 }
@@ -116,7 +117,8 @@ fn keep(
     const TIME: &[BorrowedFormatItem<'_>] =
         format_description!("[year][month][day]T[hour][minute][second]Z");
     fs::create_dir_all(&backups.dir)?;
-    let mut there = listed(&backups.dir, own)?;
+    listed(&backups.dir, own, UNFINISHED)?.iter().try_for_each(fs::remove_file)?;
+    let mut there = listed(&backups.dir, own, END)?;
     // A time that is still to come is that of a clock that was ahead.
     let is_new = |path: &PathBuf| {
         written(path).is_ok_and(|at| at.elapsed().is_ok_and(|age| age < backups.interval))
@@ -158,6 +160,7 @@ mod tests {
             keep(backups, own, at(secs), || b"records".to_vec()).unwrap().is_some()
         };
         assert!(made(&backups, "cfs-master-2-", 0));
+        fs::write(backups.dir.join("cfs-master-1-0.backup.gz.unfinished"), "half").unwrap();
         assert!((1..=3).all(|secs| made(&backups, "cfs-master-1-", secs)));
         backups.interval = Duration::from_secs(3_600);
         assert!(!made(&backups, "cfs-master-1-", 4));

@@ -10,9 +10,8 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::api::typed::{self, Selector};
 use crate::master::rehearsal::with_snapshot;
-use crate::model::{Autopilot, Duty, DutyMode, Hold, Outage};
+use crate::model::{Duty, DutyMode, Hold, Outage};
 use crate::plan::autopilot::{Kept, WhatIf, record_of};
-use crate::plan::copies::is_inherited;
 use crate::plan::slow;
 use crate::view::units::age;
 use crate::wire::reply::{ApiError, quoted};
@@ -192,27 +191,12 @@ async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     });
     let record = record.await?;
     let view = SettingsView::of_record(&record);
-    ctx.answer(&view, view.modes_text() + &view.text() + scrub_first(&ctx, &record))
-}
-
-/// A warning if healthy replicas may move that another master has copied without verification.
-fn scrub_first(ctx: &Ctx, record: &Autopilot) -> &'static str {
-    let state = ctx.master.state();
-    let moves = [Duty::Space, Duty::Placement, Duty::Balance]
-        .map(|it| record.mode(it))
-        .contains(&DutyMode::On);
-    match state.data_partitions.get_min() {
-        Some((id, _)) if moves && is_inherited(&state, *id) => {
-            "warning: an earlier master may have left replicas that differ, and a move can remove the correct one. \
-             If this cluster has never had a deep scrub, put the autopilot on hold and run one first.\n"
-        }
-        _ => "",
-    }
+    ctx.answer(&view, view.modes_text() + &view.text())
 }
 
 async fn run_once(ctx: Ctx) -> Result<Reply, ApiError> {
     let duties = duties(ctx.form()?.required("duty")?)?;
-    let record = run::change(&ctx.master, ctx.route.path, |record| {
+    run::change(&ctx.master, ctx.route.path, |record| {
         record.passes.extend(&duties);
         Ok(())
     })
@@ -221,8 +205,7 @@ async fn run_once(ctx: Ctx) -> Result<Reply, ApiError> {
     say(
         &ctx,
         format!(
-            "{}running until nothing is left to do: {}; for progress: cfs-master ctl autopilot",
-            scrub_first(&ctx, &record),
+            "running until nothing is left to do: {}; for progress: cfs-master ctl autopilot",
             names.join(", ")
         ),
     )

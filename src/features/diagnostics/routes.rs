@@ -42,7 +42,7 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[may("addr", Text), may("rack", Text), may("zone", Text)])
     .reads(STOPPING)
-    .reads(&[may("reserve", Bool), may("waiting", Bool)])
+    .reads(&[may("reserve", Bool)])
     .unless("reserve", &["", "false"], Operator)
     .to(&ok_to_stop),
     open("/why", GET, Leader, Read, Reader, "explain one partition, volume, node or move")

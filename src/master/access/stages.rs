@@ -16,6 +16,8 @@ use std::time::Duration;
 pub const LEARNS_FOR_SECS: i64 = 7 * 86_400;
 /// Every object node has polled twice within this time.
 const HEARD_ALL_AFTER: Duration = Duration::from_secs(660);
+/// The same, with time for changes of leader.
+const BEGINS_FOR_SECS: i64 = 1_800;
 
 /// Part of a leader's first transaction. Sets the stage of a cluster that has none.
 pub(crate) fn begin(master: &Master, state: &State, txn: &mut Txn<'_>) {
@@ -53,6 +55,12 @@ pub fn is_being_set_up(state: &State) -> bool {
 /// This leader has had the time to learn every object node that runs.
 pub fn has_heard_all(master: &Master) -> bool {
     master.env.now().0 - master.live().reports.since() >= HEARD_ALL_AFTER
+}
+
+/// The object nodes that run may not all be learned yet. Later ones have to show a valid access key.
+pub fn has_just_begun(master: &Master, state: &State) -> bool {
+    let until = state.protection.as_ref().map_or(0, |it| it.learns_until);
+    until == 0 || master.env.wall().secs() < until - LEARNS_FOR_SECS + BEGINS_FOR_SECS
 }
 
 /// Ends the stages whose time is over.

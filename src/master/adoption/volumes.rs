@@ -17,6 +17,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 const ACTOR: &str = "adopt volume";
+/// Users may rely on a trash. Clients empty it after a quarter of this time, so a much longer one would fill the volume.
+const TRASH_MINUTES: i64 = 7 * 24 * 60;
 
 /// Makes the record of a volume, with the settings of a new one.
 pub(super) async fn create(master: &Master, new: &NewVolume) -> Result<(), ApiError> {
@@ -43,8 +45,7 @@ pub(super) async fn create(master: &Master, new: &NewVolume) -> Result<(), ApiEr
             oss_secret_key: secret.clone(),
             // Its clients may be of any age.
             forbid_write_op_of_proto_ver0: false,
-            // Its users may rely on a trash, and clients empty it by this time.
-            trash_interval: Volume::TRASH_INTERVAL_MAX,
+            trash_interval: TRASH_MINUTES,
             ..Volume::new(id, &new.name, &new.owner, now, class)
         };
         for class in media.iter().skip(1).map(|it| it.storage_class()) {

@@ -39,7 +39,7 @@ pub(crate) fn admit(
     } else {
         return Ok(None);
     };
-    master.live().reports.newcomers.hold((kind, addr.to_owned()), moment.now);
+    master.live().reports.newcomers.hold(Some(kind), addr, moment.now);
     Err(ApiError::new(code::NO_LEADER, why)
         .more(format!("to admit the node, run: cfs-master ctl admit {addr}")))
 }

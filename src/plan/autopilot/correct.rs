@@ -295,7 +295,7 @@ impl Planner<'_> {
             let staying = layout.staying(part, from.map(|it| it.node));
             let old = &layout.nodes[from.unwrap_or(part.replicas[0]).node];
             // `place` keeps the new replica off these machines.
-            let machines = layout.flaws(&rule, staying.clone()).machines;
+            let machines = layout.sharing_a_machine(staying.clone(), 1);
             for (_, nodes) in layout.racks.iter().filter(|(of, _)| of.0 == part.key.0) {
                 let new = &layout.nodes[nodes[0]];
                 let flaws = Flaws { machines, ..layout.flaws(&rule, staying.clone().chain([new])) };

@@ -300,7 +300,9 @@ impl<'a> Layout<'a> {
         let is_no_worse = replica.from.is_some_and(|it| replica.is_beside(&it));
         let may_share_machine = match duty {
             Duty::Space | Duty::Balance => is_no_worse,
-            Duty::Placement => is_no_worse && self.sharing_a_machine(self.staying(part, None)) == 0,
+            Duty::Placement => {
+                is_no_worse && self.sharing_a_machine(self.staying(part, None), 0) == 0
+            }
             _ => false,
         };
         NewReplica { may_share_machine, ..replica }
@@ -319,8 +321,13 @@ impl<'a> Layout<'a> {
             .map(move |it| &nodes[it.node])
     }
 
-    /// How many of these hosts should be on other machines. Where sharing is allowed, it still endangers overwrites.
-    fn sharing_a_machine<'s>(&self, hosts: impl Iterator<Item = &'s Node<'s>> + Clone) -> usize {
+    /// How many of these hosts should be on other machines, once `added` replicas have joined them on machines of
+    /// their own. Where sharing is allowed, it still endangers overwrites.
+    pub fn sharing_a_machine<'s>(
+        &self,
+        hosts: impl Iterator<Item = &'s Node<'s>> + Clone,
+        added: usize,
+    ) -> usize {
         let Cluster { state, rules, .. } = self.cluster;
         let is_data = || hosts.clone().all(|it| it.kind == PartitionKind::Data);
         let most = match rules.several_replicas_per_machine {
@@ -329,7 +336,7 @@ impl<'a> Layout<'a> {
             true => return 0,
         };
         let machines = distinct(hosts.clone().map(|it| machine(it.addr)));
-        hosts.count().min(most).saturating_sub(machines)
+        (hosts.count() + added).min(most).saturating_sub(machines + added)
     }
 
     pub fn flaws<'s>(
@@ -343,7 +350,7 @@ impl<'a> Layout<'a> {
         let racks = hosts.clone().filter_map(|it| it.rack);
         Flaws {
             zones: rule.violations(zones.clone()),
-            machines: self.sharing_a_machine(hosts.clone()),
+            machines: self.sharing_a_machine(hosts.clone(), 0),
             racks: racks.clone().count() - distinct(racks),
             // A fault domain spreads replicas over node sets on purpose.
             sets: if rules.fault_domain { 0 } else { sets() },

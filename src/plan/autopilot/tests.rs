@@ -397,7 +397,7 @@ fn the_disks_of_even_nodes_are_evened_out() {
 }
 
 #[test]
-fn replicas_on_one_machine_are_separated_where_that_is_forbidden() {
+fn replicas_on_one_machine_are_separated_whether_or_not_that_is_forbidden() {
     for is_allowed in [true, false] {
         let (mut lab, twin) = (Lab::new(3, Duty::Placement), node(1).replace("17310", "17311"));
         lab.world.rules.several_replicas_per_machine = is_allowed;
@@ -405,7 +405,31 @@ fn replicas_on_one_machine_are_separated_where_that_is_forbidden() {
         lab.place(7, &[node(1), node(2), twin]);
         let moves: Vec<_> =
             lab.run(2).into_iter().map(|it| (it.from.starts_with("10.1.1.1:"), it.to)).collect();
-        assert_eq!(moves, Vec::from_iter((!is_allowed).then(|| (true, node(3)))));
+        assert_eq!(moves, [(true, node(3))]);
+    }
+}
+
+#[test]
+fn replicas_use_the_machines_that_there_are_and_then_rest() {
+    for (machines, moves) in [(1, 0), (2, 1), (3, 2)] {
+        let mut lab = Lab::with(machines, 0, Duty::Placement);
+        let twins = ["17311", "17312", "17313"].map(|port| node(1).replace("17310", port));
+        for (id, twin) in (77..).zip(&twins) {
+            let (id, set) = (NodeId(id), NodeSetId(1));
+            lab.world.put(DataNode::new(id, twin.clone(), "default", set, MediaType::SSD));
+        }
+        lab.place(7, &[node(1), twins[0].clone(), twins[1].clone()]);
+        lab.close(7);
+        let mut made = 0;
+        while let Some(it) = lab.run(5).pop().filter(|_| made < 5) {
+            let mut hosts = lab.world.state.data_partitions[&PartitionId(7)].hosts.to_vec();
+            hosts.retain(|host| *host != it.from);
+            hosts.push(it.to);
+            lab.place(7, &hosts);
+            lab.close(7);
+            made += 1;
+        }
+        assert_eq!(made, moves, "on {machines} machines");
     }
 }
 

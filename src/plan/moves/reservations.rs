@@ -33,7 +33,9 @@ fn fits(bytes: u64, free: u64) -> bool {
 
 /// The size of a new replica that will hold `used` bytes. An eighth of what is left then stays free for others.
 fn size_within(whole: u64, used: u64, free: u64) -> u64 {
-    whole.min(used.saturating_add(free.saturating_sub(used) / 8 * 7))
+    // The target was chosen for having the reserve. An estimate of its free space can be lower.
+    let spare = free.saturating_sub(used).max(DATA_NODE_RESERVED);
+    whole.min(used.saturating_add(spare / 8 * 7))
 }
 
 /// The bytes that are available on a disk. A node before v3.5.1 reports only their sum, so they are estimated.
@@ -93,11 +95,21 @@ impl Claim {
         let path = state.data_partitions.get(&mv.partition)?.disk_on(node)?;
         let whole = state.volumes.get(&mv.volume)?.data_partition_size;
         let replica = cluster.reports.data_partition(mv.partition).and_then(|it| it.replica(node));
+        let replica = replica.filter(|it| !it.assumed);
+        let bytes = replica.map_or(whole, |it| it.contents.total);
+        // From its creation, the replica has reserved the bytes of its partition. Priming replaces that.
+        let own = replica.map_or(0, |_| size_of(cluster, mv.partition));
+        // An estimate is no reason to give a move up.
+        let least = if DISK_STATS.is_missing(cluster.reports, node) {
+            bytes.saturating_add(MARGIN)
+        } else {
+            0
+        };
         Some(Self {
             partition: mv.partition,
             disk: (node.clone(), path.to_owned()),
-            bytes: replica.filter(|it| !it.assumed).map_or(whole, |it| it.contents.total),
-            reported_free: free_on(cluster, node, path)?,
+            bytes,
+            reported_free: free_on(cluster, node, path)?.saturating_add(own).max(least),
             is_leader_new: cluster.now < cluster.reports.since() + HELD_FOR,
         })
     }
@@ -123,7 +135,7 @@ impl Reservations {
                 .filter(|_| !mutant!("a replica has its whole size on a small disk"))?;
             let disk = self.0.get(&(node.to_owned(), path.to_owned()));
             let free = disk.map_or(reported, |it| it.free_without_held(reported, cluster.now));
-            let free = free.saturating_sub(incoming.to(node, path)).max(DATA_NODE_RESERVED);
+            let free = free.saturating_sub(incoming.to(node, path));
             Some(size_within(whole, size_of(cluster, dp.partition_id), free))
         };
         let paths = cluster.data_node(node).disk_stats.iter().map(|it| &it.disk_path);
@@ -174,6 +186,9 @@ pub fn small_nodes<'a>(cluster: &Cluster<'a>, volume: &Volume) -> Vec<&'a str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::ReplicaDisk;
+    use crate::wire::report::DiskStat;
+    use crate::world::{World, data_addr, data_heartbeat, data_report};
 
     fn claim(partition: u64, reported_gib: u64) -> Claim {
         Claim {
@@ -194,6 +209,46 @@ mod tests {
             assert!(fits(size, free) && size > used, "{used} of {free}: {size}");
         }
         assert_eq!(size_within(whole, 0, 140 << 30), whole);
+    }
+
+    #[test]
+    fn a_replica_has_room_for_priming_beside_its_own_reservation() {
+        for (free, used) in [(100, 20), (160, 50), (70, 55), (500, 100)] {
+            let (mut world, volume, mut dp) = World::with_data_partition(4);
+            let to = data_addr(1, 4);
+            let mut hear = |addr: &str, available: u64, replicas: &[_]| {
+                let mut heartbeat = data_heartbeat(1000, 0, replicas);
+                let disk = |path: &str, gib: u64| DiskStat {
+                    disk_path: path.into(),
+                    available: gib << 30,
+                    ..DiskStat::default()
+                };
+                heartbeat.disk_stats = vec![disk("/disk1", available), disk("/b", 65)].into();
+                world.hear_data(addr, heartbeat);
+            };
+            let mut report = data_report(&dp, true);
+            report.used = used << 30;
+            hear(&dp.hosts[0], 0, &[report.clone()]);
+            hear(&to, free, &[]);
+            let fit = Reservations::default().fit(&world.view(), &dp, &to, &[]);
+            assert_eq!(fit.smaller_disks, ["/b"]);
+
+            dp.hosts.push(to.clone());
+            dp.replicas = vec![ReplicaDisk::new(&to, "/disk1")].into();
+            world.put(dp.clone());
+            (report.is_leader, report.used, report.total) = (false, 0, fit.bytes);
+            report.disk_path = "/disk1".into();
+            let mut heartbeat = data_heartbeat(1000, 0, &[report]);
+            let available = (free - used) << 30;
+            heartbeat.disk_stats =
+                vec![DiskStat { disk_path: "/disk1".into(), available, ..DiskStat::default() }]
+                    .into();
+            world.hear_data(&to, heartbeat);
+            let mut mv = Move { partition: dp.partition_id, volume: volume.id, ..Move::default() };
+            mv.to.addr = to;
+            let claim = Claim::of(&world.view(), &mv).unwrap();
+            assert_eq!(Reservations::default().room(&claim, Duration::ZERO), Room::Enough);
+        }
     }
 
     #[test]

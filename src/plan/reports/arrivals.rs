@@ -18,8 +18,7 @@ struct Return {
 #[derive(Clone, Copy, Debug)]
 struct Offer {
     at: Duration,
-    /// The partition was created then.
-    is_first: bool,
+    created_at: Option<Duration>,
 }
 
 /// Times are monotonic. A clone costs nothing.
@@ -32,7 +31,7 @@ pub(crate) struct Arrivals {
 impl Arrivals {
     pub(super) fn created(&mut self, id: PartitionId, now: Duration) {
         self.offered_again(id, now);
-        self.partitions.insert(id, Offer { at: now, is_first: true });
+        self.partitions.insert(id, Offer { at: now, created_at: Some(now) });
     }
 
     pub(super) fn offered_again(&mut self, id: PartitionId, now: Duration) {
@@ -41,7 +40,7 @@ impl Arrivals {
         {
             self.partitions.remove(&old);
         }
-        self.partitions.insert(id, Offer { at: now, is_first: false });
+        self.partitions.insert(id, Offer { at: now, created_at: self.created_at(id) });
     }
 
     pub(super) fn returned(&mut self, addr: &str, at: Duration, is_loading: bool) {
@@ -54,7 +53,7 @@ impl Arrivals {
 
     /// Known for as long as some clients may not have the partition in their view.
     pub fn created_at(&self, id: PartitionId) -> Option<Duration> {
-        self.partitions.get(&id).filter(|it| it.is_first).map(|it| it.at)
+        self.partitions.get(&id)?.created_at
     }
 
     pub(super) fn is_loading(&self, addr: &str) -> bool {

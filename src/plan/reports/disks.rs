@@ -9,6 +9,7 @@ use crate::cluster::Moment;
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DataPartition, PartitionKind};
 use crate::mutants::mutant;
+use crate::volume::may_be_removed;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Which report of a node this is.
@@ -40,6 +41,7 @@ impl<'a> Paths<'a> {
                 && (turn == Turn::FirstOfProcess
                     || !reports.arrivals.is_new(dp.partition_id, moment.now))
                 && !dp.is_discard
+                && state.volumes.get(&dp.vol_id).is_some_and(|it| !may_be_removed(it))
                 && state.restored.is_none()
         };
         for dp in state.data_partitions_on(addr) {

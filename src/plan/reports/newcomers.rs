@@ -43,27 +43,27 @@ pub struct Newcomers {
     pub asked_for: OrdSet<PartitionId>,
     /// After a restore: when records of partitions were last dropped, and their reports with them.
     pub dropped_at: Option<Duration>,
-    /// When a registration was last held back.
-    held: OrdMap<NodeKey, Duration>,
+    /// When a registration was last held back. Lifecycle and flash nodes have no kind.
+    held: OrdMap<(Option<PartitionKind>, String), Duration>,
 }
 
 impl Newcomers {
     pub fn started(&mut self, node: NodeKey, start: Start) {
-        self.held.remove(&node);
+        self.held.remove(&(Some(node.0), node.1.clone()));
         self.starts.insert(node, start);
     }
 
-    pub fn hold(&mut self, node: NodeKey, now: Duration) {
+    pub fn hold(&mut self, kind: Option<PartitionKind>, addr: &str, now: Duration) {
         if self.held.len() >= UNKNOWN_ADDRESSES_MAX {
             self.held = self.held(now).map(|node| (node.clone(), self.held[node])).collect();
         }
         if self.held.len() < UNKNOWN_ADDRESSES_MAX {
-            self.held.insert(node, now);
+            self.held.insert((kind, addr.to_owned()), now);
         }
     }
 
     /// The nodes that wait to be admitted.
-    pub fn held(&self, now: Duration) -> impl Iterator<Item = &NodeKey> {
+    pub fn held(&self, now: Duration) -> impl Iterator<Item = &(Option<PartitionKind>, String)> {
         let lately = self.held.iter().filter(move |(_, at)| now < **at + ASKS_AGAIN_WITHIN);
         lately.map(|(node, _)| node)
     }

@@ -81,7 +81,7 @@ def _replace_disk(cluster: Cluster, replica: Json) -> None:
     _ctl(cluster, "prepare-restart", node)
     _wipe(cluster, node, "disk")
     cluster.start(node)
-    _ctl(cluster, "ok-to-stop", node, "--wait")
+    _ctl(cluster, "ok-to-stop", node, "--wait", "--dry-run")
     _ctl(cluster, "disk", "undrain", node, disk)
     _ctl(cluster, "node", "show", node)
     wait_for(
@@ -100,12 +100,13 @@ def _replace_master(cluster: Cluster, master: str) -> None:
 
 def _restart_everything(cluster: Cluster) -> None:
     nodes = _up(cluster)
+    terms = "--allow-failed-writes"  # The cluster is frozen, and a node can have all partitions.
     for node in nodes:
-        _ctl(cluster, "ok-to-stop", node, "--wait")
-        _ctl(cluster, "prepare-restart", node)
+        _ctl(cluster, "ok-to-stop", node, "--wait", terms)
+        _ctl(cluster, "prepare-restart", node, terms)
         cluster.kill(node)
         cluster.start(node)
-    _ctl(cluster, "ok-to-stop", nodes[-1], "--wait")
+    _ctl(cluster, "ok-to-stop", nodes[-1], "--wait", "--dry-run", terms)
     for master in MASTERS:
         cluster.kill(master)
         cluster.start(master)

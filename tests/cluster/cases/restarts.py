@@ -91,16 +91,17 @@ def _restart_in_turn(
     cluster: Cluster, volume: Volume, nodes: list[str], problems: Problems
 ) -> None:
     aside = _set_aside(cluster)
+    terms = "--allow-failed-writes"  # The cluster is frozen, and a node can have all partitions.
     for node in nodes:
-        _succeed(cluster.ctl("ok-to-stop", "--wait", node))
-        code, said = cluster.ctl("prepare-restart", node)
+        _succeed(cluster.ctl("ok-to-stop", "--wait", node, terms))
+        code, said = cluster.ctl("prepare-restart", node, terms)
         problems.check(code == 0, f"prepare-restart {node}: {said}")
         for what, hosts in _partitions(volume).items():
             left = [host for host in hosts if host != node and _has_loaded(host, *what)]
             problems.check(len(left) * 2 > len(hosts), f"without {node}, {what} is left on {left}")
         cluster.kill(node)
         cluster.start(node)
-    _succeed(cluster.ctl("ok-to-stop", "--wait", nodes[-1]))
+    _succeed(cluster.ctl("ok-to-stop", "--wait", "--dry-run", nodes[-1], terms))
     for what, hosts in _partitions(volume).items():
         problems.check(all(_has_loaded(host, *what) for host in hosts), f"{what} is not loaded")
     problems.check(_set_aside(cluster) <= aside, f"set aside: {_set_aside(cluster) - aside}")

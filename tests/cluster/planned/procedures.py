@@ -33,7 +33,6 @@ def restart(site: Site, _: Random) -> None:
     os.mkfifo(requests)
     threading.Thread(target=serve, daemon=True).start()
     command = ["sh", "-c", 'echo "$1" > "$0"', str(requests), "{addr}"]
-    site.order("autopilot", "set", "heal", "on")
     site.order("restart", "--all", "--machines", "--allow-stalls", "--yes", "--", *command)
 
 
@@ -156,9 +155,9 @@ def maintenance(site: Site, random: Random) -> None:
         site.await_partitions()
         return
     site.order("maintenance", "node", node, "--for", "30m")
-    site.order("prepare-restart", node, "--wait", "--keep-writable", "--allow-stalls")
+    site.order("prepare-restart", node, "--wait", "--allow-stalls")
     site.restart([node], down_s=70)
-    site.order("ok-to-stop", node, "--wait", "--allow-stalls")
+    site.order("ok-to-stop", node, "--wait", "--dry-run", "--allow-stalls")
     site.order("maintenance", "node", node, "--end")
 
 

@@ -89,7 +89,8 @@ def serve(volume: Volume) -> None:
     try:
         inspect.expect("== Takeover")
         say(inspect.said())
-        require(" s old" in ctl(0, "ok-to-stop", second), "no age of the evidence")
+        verdict = ctl(0, "ok-to-stop", second, "--allow-failed-writes")
+        require(" s old" in verdict, "no age of the evidence")
         for thing in ("node", "disk", "volume", "partition", "move", "master"):
             ctl(0, thing, "list")
         loss = "--lose", f"node={first}", "--set", "heal=on", "--json"

@@ -9,6 +9,9 @@ use crate::wire::reply::ApiError;
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 
+/// Longest time that deleted files are kept, minutes.
+const TRASH_INTERVAL_MAX: i64 = 525_600;
+
 /// The parameters of [`Volume::ATTRIBUTES`].
 pub const ATTRIBUTES: &[Input] = &{
     let mut inputs = [may("", Text); Volume::ATTRIBUTES.len()];
@@ -76,10 +79,9 @@ pub fn set_transactions(p: &Params, volume: &mut Volume) -> Result<(), ApiError>
 /// `trashInterval`, minutes.
 pub fn trash_interval(p: &Params, present: i64) -> Result<i64, ApiError> {
     let minutes = p.valid_or("trashInterval", present)?;
-    if minutes > Volume::TRASH_INTERVAL_MAX {
+    if minutes > TRASH_INTERVAL_MAX {
         return Err(ApiError::param(format!(
-            "trash interval can't great than {}, now {minutes}",
-            Volume::TRASH_INTERVAL_MAX
+            "trash interval can't great than {TRASH_INTERVAL_MAX}, now {minutes}"
         )));
     }
     Ok(minutes)

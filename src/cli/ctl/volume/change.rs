@@ -41,7 +41,7 @@ pub struct Create {
 #[command(group = ArgGroup::new("values").required(true).multiple(true))]
 pub struct Set {
     name: String,
-    /// Such as 500G or 2T. A bare number is GiB.
+    /// Such as 500G or 2T. A bare number is GiB. A full volume takes no new data.
     #[arg(long, value_name = "SIZE", group = "values", value_parser = arguments::gib)]
     capacity: Option<u64>,
     /// Replicas of each data partition, one more or one fewer than now. Fewer than 3 turns on follower reads.
@@ -93,6 +93,13 @@ fn with_options(mut request: Request, options: &[String]) -> Result<(Request, St
     Ok((request, lines))
 }
 
+/// The options with the one that enforces a capacity, unless they decide that.
+fn enforcing(options: &[String]) -> Vec<String> {
+    let mut names = options.iter().filter_map(|it| Some(it.split_once('=')?.0.trim()));
+    let is_chosen = names.any(|it| it.eq_ignore_ascii_case(ENFORCED));
+    options.iter().cloned().chain((!is_chosen).then(|| format!("{ENFORCED}=true"))).collect()
+}
+
 fn gib(number: u64) -> String {
     size(number.saturating_mul(1 << 30))
 }
@@ -106,10 +113,10 @@ impl Create {
             .with("capacity", capacity)
             .with("replicaNum", replicas);
         let spans = zones.as_ref().is_some_and(|it| it.contains(',')).then_some(true);
-        let (request, options) =
-            with_options(request.given("zoneName", zones).given("crossZone", &spans), option)?;
-        let is_chosen = options.contains(&format!("\n  {ENFORCED}: "));
-        let request = request.given(ENFORCED, &(!is_chosen).then_some(true));
+        let (request, options) = with_options(
+            request.given("zoneName", zones).given("crossZone", &spans),
+            &enforcing(option),
+        )?;
         let zones = zones.as_ref().map(|it| format!("\n  zones: {it}")).unwrap_or_default();
         let change = ctl.preview(format!("Create volume {name}:\n  owner: {owner}\n  capacity: {}\n  replicas: {replicas}{zones}{options}", gib(*capacity)));
         change.send(request).await?;
@@ -132,6 +139,7 @@ impl Set {
                 .given("followerRead", &follower_read)
                 .given("zoneName", zones),
         };
+        let option = if capacity.is_some() { &enforcing(option) } else { option };
         let (request, options) = with_options(request, option)?;
         let lines = [
             capacity.map(|it| format!("\n  capacity: from {} to {}", size(now.total), gib(it))),

@@ -9,7 +9,6 @@ use crate::features::diagnostics::rules::takers::{beyond_help, takers};
 use crate::features::diagnostics::run::{self, approvals};
 use crate::features::diagnostics::views::{BlockedView, RestartView, StopView, voters_without};
 use crate::master::masters::silent_from_now;
-use crate::model::QuietKind;
 use crate::mutants::mutant;
 use crate::plan::maintenance::{STOP_RESERVED_SECS, announced};
 use crate::plan::writes::with_unknown_host;
@@ -22,21 +21,8 @@ pub async fn ok_to_stop(ctx: Ctx) -> Result<Reply, ApiError> {
     let addrs = named::selected(&ctx, "addr", Among::StorageAndMasters).await?;
     let p = ctx.form()?;
     let reserves = p.bool_val_or("reserve", false)? && ctx.master.mirror.get().is_none();
-    let is_waiting = p.bool_val_or("waiting", false)?;
-    // Whoever waits for a node after its restart does not mean to stop it again.
-    let is_wanted =
-        |view: &StopView| reserves && view.ok && !(is_waiting && have_restarted(&ctx, &addrs));
-    let view = approve(&ctx, &addrs, is_wanted).await?;
+    let view = approve(&ctx, &addrs, |view| reserves && view.ok).await?;
     ctx.verdict(&view, view.text())
-}
-
-fn have_restarted(ctx: &Ctx, addrs: &[String]) -> bool {
-    let (state, now) = (ctx.master.state(), ctx.master.env.wall().secs());
-    addrs.iter().all(|addr| {
-        let stop =
-            state.quiets.get(&(QuietKind::Node, addr.clone())).and_then(|it| it.stop.as_ref());
-        stop.is_some_and(|it| it.has_restarted && it.until > now)
-    })
 }
 
 /// Judges a stop, and reserves it if the verdict `is_wanted`. Judges again if another was approved meanwhile.

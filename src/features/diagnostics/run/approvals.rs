@@ -33,7 +33,7 @@ pub(crate) async fn reserve(
     let mut records = Vec::new();
     for name in addrs.iter().cloned() {
         let (until, instance) = (now + STOP_RESERVED_SECS, instance_of(master, &name).await);
-        let stop = Some(ApprovedStop { until, by: caller_text(), instance, has_restarted: false });
+        let stop = Some(ApprovedStop { until, by: caller_text(), instance });
         records.push(Silence { kind: QuietKind::Node, name, stop, ..Silence::default() });
     }
     let reserved = master.commit("approve stop", |state, txn| {
@@ -69,7 +69,7 @@ pub(crate) async fn end_restarted(master: &Master) {
         let ended = master.commit_record("stop is over", |txn| {
             let key = Key::Quiet(QuietKind::Node, addr.to_owned()).to_string();
             let mut record = Silence::clone(&*txn.read::<Silence>(&key)?);
-            record.stop.as_mut().filter(|it| *it == stop)?.has_restarted = true;
+            record.stop.take_if(|it| it == stop)?;
             Some(record)
         });
         if let Err(why) = own_work(ended).await {
