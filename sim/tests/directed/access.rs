@@ -152,20 +152,6 @@ fn an_upgraded_cluster_keeps_its_programs_and_shuts_out_the_rest() {
         assert!(early["msg"].as_str().unwrap().contains("every object node"), "{early}");
         it.pass(300).await;
         assert_eq!([gateway.code("/s3/qos/get").await, cli.code("/s3/qos/get").await], [0, 0]);
-        it.pass(1_800).await;
-        let late = Caller::new(&it, 5, SDK).await;
-        for _ in 0..2 {
-            late.get("/s3/qos/get").await;
-            it.pass(300).await;
-        }
-        let state = led(&it.cluster).await.1;
-        for (caller, gets_keys) in [(&gateway, true), (&late, false)] {
-            let mut caller = Caller { env: caller.env.clone(), headers: caller.headers.clone() };
-            caller.headers.push(("Skip-Owner-Validation", "true".into()));
-            let view = caller.get("/client/vol?name=vol1").await.to_string();
-            let secret = &state.volume_by_name("vol1").unwrap().oss_secret_key;
-            assert_eq!(view.contains(secret), gets_keys);
-        }
         end_the_week(&it).await;
         assert_eq!([gateway.code(&key).await, mount.code(&key).await], [0, 0], "they are cut off");
         assert_eq!(gateway.code(&format!("{BUCKET}late")).await, 0);
@@ -174,6 +160,30 @@ fn an_upgraded_cluster_keeps_its_programs_and_shuts_out_the_rest() {
         }
         it.ask("/right/revoke?address=192.168.1.2&format=json").await;
         assert_eq!(mount.code(&key).await, NO_PERMISSION);
+    });
+}
+
+#[test]
+fn polls_alone_open_the_keys_of_volumes_only_at_first() {
+    on_single_master(AGED, |it| async move {
+        upgrade(&it).await;
+        let secret =
+            led(&it.cluster).await.1.volume_by_name("vol1").unwrap().oss_secret_key.clone();
+        let gets_keys =
+            async |by: &Caller| by.get("/client/vol?name=vol1").await.to_string().contains(&secret);
+        let mut callers = [Caller::new(&it, 1, SDK).await, Caller::new(&it, 2, SDK).await];
+        for caller in &mut callers {
+            caller.headers.push(("Skip-Owner-Validation", "true".into()));
+            for _ in 0..7 {
+                caller.get("/s3/qos/get").await;
+                it.pass(300).await;
+            }
+        }
+        let [early, late] = &callers;
+        assert!(gets_keys(early).await && !gets_keys(late).await);
+        late.get(&key_of_alice(&it).await).await;
+        late.get("/s3/qos/get").await;
+        assert!(gets_keys(late).await);
     });
 }
 

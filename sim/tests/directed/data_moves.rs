@@ -1,7 +1,7 @@
 //! Moves of data replicas under overwrites: what proves them, and what a failure in their midst costs.
 
-use crate::support::partition::{AGED, TICK, YOUNG, on_partition};
 use crate::support::led;
+use crate::support::partition::{AGED, TICK, YOUNG, on_partition};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Ending, Evidence, Phase};
 use cfs_master::wire::opcode::Opcode;

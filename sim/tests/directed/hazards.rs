@@ -3,7 +3,7 @@
 use crate::support::partition::{AGED, OnPartition, on_partition, on_single_master, with_options};
 use crate::support::{led, reply};
 use cfs_master::limits::IDS_LEFT_OUT;
-use cfs_master::plan::placement::refuse_same_machine;
+use cfs_master::plan::placement::{machine, refuse_same_machine};
 use cfs_sim::nodes::{Kind, MOUNTS};
 use cfs_sim::run::conditions::Condition;
 use cfs_sim::run::options::Options;
@@ -144,22 +144,26 @@ fn data_replicas_avoid_sharing_a_machine() {
 #[test]
 fn data_replicas_on_one_machine_are_separated_by_default() {
     let conditions = vec![Condition::SharedMachines];
-    with_options(Options { data_nodes: 5, conditions, ..Options::calm() }, AGED, |it| async move {
-        let (hosts, (_, state)) = (it.hosts().await, led(&it.cluster).await);
-        let with = |new: &String, old: &String| {
-            Vec::from_iter(hosts.iter().filter(|it| *it != old).chain([new]).cloned())
-        };
-        let spare = state.data_nodes.values().map(|it| &it.addr).filter(|it| !hosts.contains(it));
-        let mut pairs = spare.flat_map(|new| hosts.iter().map(move |old| (new, old)));
-        let (new, old) = pairs.find(|it| refuse_same_machine(&with(it.0, it.1)).is_err()).unwrap();
-        it.ask(&format!("/dataReplica/add?id={}&addr={new}", it.id)).await;
-        it.until_moved(false).await;
-        it.ask(&format!("/dataReplica/delete?id={}&addr={old}", it.id)).await;
-        assert!(refuse_same_machine(&it.hosts().await).is_err());
-        it.pass(1_500).await;
-        let hosts = it.hosts().await;
-        assert!(refuse_same_machine(&hosts).is_ok(), "{hosts:?} share a machine");
-    });
+    with_options(
+        Options { data_nodes: 5, conditions, ..Options::calm() },
+        AGED,
+        |mut it| async move {
+            let state = led(&it.cluster).await.1;
+            let addrs = || state.data_nodes.values().map(|it| &it.addr);
+            let mut pairs = addrs().flat_map(|one| addrs().map(move |other| (one, other)));
+            let (host, new) = pairs.find(|(a, b)| a != b && machine(a) == machine(b)).unwrap();
+            let dp = state.data_partitions_on(host).next().unwrap();
+            let old = dp.hosts.iter().find(|it| *it != host).unwrap();
+            it.id = dp.partition_id.0;
+            it.ask(&format!("/dataReplica/add?id={}&addr={new}", it.id)).await;
+            it.until_moved(false).await;
+            it.ask(&format!("/dataReplica/delete?id={}&addr={old}", it.id)).await;
+            assert!(refuse_same_machine(&it.hosts().await).is_err());
+            it.pass(1_500).await;
+            let hosts = it.hosts().await;
+            assert!(refuse_same_machine(&hosts).is_ok(), "{hosts:?} share a machine");
+        },
+    );
 }
 
 #[test]
