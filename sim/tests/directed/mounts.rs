@@ -7,19 +7,24 @@ use cfs_sim::nodes::Damage;
 use cfs_sim::run::mount::Mount;
 use cfs_sim::world::Crash;
 use cfs_sim::world::entropy::Stream;
+use futures::future::select_all;
 use std::future::Future;
 
-/// Does `work` just after the refresh of a mount on this machine.
+/// Each keeps other partitions when its view shrinks.
+const MOUNTS: u64 = 6;
+
+/// Does `work` just after the refresh of some mounts on this machine.
 async fn beside_a_mount(it: &OnPartition, ip: Option<&str>, work: impl Future<Output = ()>) {
     it.ask("/cluster/freeze?enable=true").await;
     it.pass(200).await;
-    let mount = Mount {
+    let mount = |seed| Mount {
         cluster: it.cluster.clone(),
         env: it.env.clone(),
         volume: "vol1".to_owned(),
         beside: ip.map(str::to_owned),
-        stream: Stream::new(1, &["mount"]),
+        stream: Stream::new(seed, &["mount"]),
     };
+    let mounts = select_all((1..=MOUNTS).map(|seed| Box::pin(mount(seed).work())));
     let work = async {
         it.pass(61).await;
         work.await;
@@ -27,7 +32,7 @@ async fn beside_a_mount(it: &OnPartition, ip: Option<&str>, work: impl Future<Ou
     };
     tokio::select! {
         biased;
-        Err(failed) = mount.work() => panic!("{failed}"),
+        (Err(failed), ..) = mounts => panic!("{failed}"),
         () = work => {}
     }
 }
@@ -56,6 +61,22 @@ fn a_local_partition_moves_just_after_it_was_made_read_only() {
         beside_a_local_mount(&it, async {
             it.ask(&format!("/admin/setDpRdOnly?id={AGED}&rdOnly=true")).await;
             it.decommission("").await;
+        })
+        .await;
+    });
+}
+
+#[test]
+fn a_local_partition_moves_while_a_restart_takes_most_others() {
+    on_single_master(AGED, |it| async move {
+        it.ask("/dataPartition/create?name=vol1&count=30&force=true").await;
+        let (hosts, state) = (it.hosts().await, led(&it.cluster).await.1);
+        let other = state.data_nodes.values().find(|node| !hosts.contains(&node.addr)).unwrap();
+        beside_a_local_mount(&it, async {
+            it.ask(&format!("/prepareRestart?addr={}&format=json", other.addr)).await;
+            it.decommission("").await;
+            it.pass(400).await;
+            assert_ne!(it.hosts().await, hosts);
         })
         .await;
     });
