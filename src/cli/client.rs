@@ -167,7 +167,7 @@ impl ClientOptions {
         if all.is_empty() {
             for found in masters::find(&self.addr, self.ca.is_some())? {
                 let (token, addr) = masters::split_token(&found);
-                token.into_iter().for_each(|it| _ = self.address_token.set(it));
+                token.into_iter().for_each(|it| _ = self.address_token.set(it.to_owned()));
                 all.push(addr.to_owned());
             }
         }
@@ -205,7 +205,7 @@ impl ClientOptions {
             text.trim()
                 .trim_matches(['\u{feff}', '"', '\''])
                 .trim_start_matches("Bearer ")
-                .to_owned()
+                .replacen(':', ".", 1)
         });
         match token.filter(|token| !token.is_empty()) {
             Some(token) if !token.bytes().all(|it| it.is_ascii_graphic()) => {

@@ -72,6 +72,14 @@ async fn keys_are_for_the_masters_user_and_for_tokens() {
         }
     }
 
+    let (_, token_secret) = credential.split_once(':').unwrap();
+    let refusal = ctl(&lab.addr(1), &["--json", "token", "withdraw", &credential]);
+    assert!(refusal.contains("only the name"), "{refusal}");
+    for i in lab.ids() {
+        let log = Path::new(lab.config(i)["logDir"].as_str().unwrap()).join("master/audit.log");
+        assert!(!fs::read_to_string(log).unwrap_or_default().contains(token_secret));
+    }
+
     let backups = PathBuf::from(format!("{}-backups", store.display()));
     let has_backup = || async { fs::read_dir(&backups).ok()?.next().map(drop) };
     until(READY_WITHIN, || "a backup".into(), has_backup).await;

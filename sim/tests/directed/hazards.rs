@@ -125,6 +125,7 @@ fn a_needed_backup_survives_a_swap_of_disks() {
 fn data_replicas_avoid_sharing_a_machine() {
     let conditions = vec![Condition::SharedMachines];
     with_options(Options { data_nodes: 5, conditions, ..Options::calm() }, AGED, |it| async move {
+        it.ask("/autopilot/set?duty=placement&mode=off&format=json").await;
         it.ask(GROW).await;
         it.pass(15).await;
         let (_, state) = led(&it.cluster).await;

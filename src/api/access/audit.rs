@@ -1,6 +1,7 @@
 //! What the audit record and the audit file keep of a request.
 
 use crate::api::request::Ctx;
+use crate::api::route::Effect;
 use crate::api::{graphql, guard, scrutiny};
 use crate::master::caller::{Caller, Request, Standing};
 use crate::model::Role;
@@ -20,7 +21,7 @@ pub fn caller(ctx: &Ctx, state: &State, allowed: &Result<Option<String>, ApiErro
         let fields = graphql::routes::fields(ctx, allowed.is_ok());
         Request {
             route: ctx.route.path,
-            may_only_read: fields.is_some(),
+            may_only_read: fields.is_some() || ctx.route.effect == Effect::Read,
             asked: fields.unwrap_or_else(|| ctx.asked()),
             volume: ctx.volume().filter(is_volume).unwrap_or_default(),
         }

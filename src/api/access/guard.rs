@@ -374,10 +374,15 @@ impl Guard {
             }
         }
         seen.count += 1;
-        // A powerful role should not go to everything at an address.
-        let cure = match needed >= Role::Operator {
-            true => format!("cfs-master ctl token create NAME --role {}", needed.text()),
-            false => ctx.asker.cure(&ctx.master.state(), vec![seen.needed.clone()]),
+        // A role with keys should not go to everything at an address, but storage nodes cannot send a token.
+        let is_of_nodes =
+            ctx.route.registers.is_some() || ctx.route.programs.contains(&Program::Node);
+        let cure = match needed {
+            _ if needed == Role::Reader || is_of_nodes => {
+                ctx.asker.cure(&ctx.master.state(), vec![seen.needed.clone()])
+            }
+            Role::Owner => "cfs-master ctl token create NAME --role owner --volume VOLUME".into(),
+            _ => format!("cfs-master ctl token create NAME --role {}", needed.text()),
         };
         let who = match mode {
             Mode::Enforce => "an admin can run",

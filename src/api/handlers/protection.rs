@@ -92,6 +92,9 @@ fn shown(p: &Params) -> Result<(Proof, &str), ApiError> {
     let given = |proof: &Proof| Some((*proof, p.optional(proof.text())?));
     let mut all = Proof::ALL.iter().filter_map(given);
     match (all.next(), all.next()) {
+        (Some((Proof::Token, name)), None) if rights::has_secret(name) => Err(ApiError::param(
+            "token must be only the name, which has no '.' or ':'; nothing was changed",
+        )),
         (Some(shown), None) => Ok(shown),
         _ => Err(ApiError::param("specify exactly one of token, address or certificate")),
     }

@@ -11,6 +11,7 @@ use crate::limits;
 use crate::master::Master;
 use crate::master::caller::Caller;
 use crate::master::masters::masters;
+use crate::master::rights::has_secret;
 use crate::model::Role;
 use crate::wire::reply::{ApiError, inert};
 use crate::wire::verdict::Verdict;
@@ -184,7 +185,8 @@ impl Ctx {
         for (name, value) in of_form.chain(of_body).filter(is_said) {
             let plain = name.to_ascii_lowercase().replace('_', "");
             let is_secret = SECRETS.iter().any(|secret| plain.contains(secret))
-                || SECRET_NAMES.contains(&plain.as_str());
+                || SECRET_NAMES.contains(&plain.as_str())
+                || (plain == "token" && has_secret(&value));
             let value = if is_secret { "***" } else { &*value };
             let space = if said.is_empty() { "" } else { " " };
             said.extend([space, &name, "=", value]);

@@ -104,9 +104,9 @@ fn typed(source: &str, list: &str, has_ca: bool) -> Result<Vec<String>, String> 
 }
 
 /// The token of an address that begins with `NAME:SECRET@`, as for CubeFS programs, and the rest.
-pub fn split_token(addr: &str) -> (Option<String>, &str) {
+pub fn split_token(addr: &str) -> (Option<&str>, &str) {
     match addr.rsplit_once('@') {
-        Some((credential, rest)) => (Some(credential.replacen(':', ".", 1)), rest),
+        Some((credential, rest)) => (Some(credential), rest),
         None => (None, addr),
     }
 }

@@ -117,7 +117,7 @@ fn keep(
     const TIME: &[BorrowedFormatItem<'_>] =
         format_description!("[year][month][day]T[hour][minute][second]Z");
     fs::create_dir_all(&backups.dir)?;
-    listed(&backups.dir, own, UNFINISHED)?.iter().try_for_each(fs::remove_file)?;
+    listed(&backups.dir, own, UNFINISHED)?.iter().for_each(|it| _ = fs::remove_file(it));
     let mut there = listed(&backups.dir, own, END)?;
     // A time that is still to come is that of a clock that was ahead.
     let is_new = |path: &PathBuf| {

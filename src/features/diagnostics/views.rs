@@ -357,7 +357,7 @@ impl StopView {
         if !self.unwritable.is_empty() {
             let names = abridged(&self.unwritable, NAMED_MAX);
             let _ = writeln!(text, "volumes left without a writable partition: {names}");
-            if !self.ok && self.reserved_secs == 0 {
+            if !self.ok && self.reserved_secs == 0 && self.starting.is_empty() {
                 text += "prepare-restart can create partitions elsewhere; --allow-failed-writes accepts it\n";
             }
         }

@@ -122,6 +122,11 @@ pub(crate) async fn grant_with(
     Ok(secret.map(|secret| format!("{}.{secret}", grant.name)))
 }
 
+/// This is a whole token, and not only its name.
+pub fn has_secret(token: &str) -> bool {
+    token.contains(['.', ':'])
+}
+
 fn check(grant: &Grant) -> Result<(), ApiError> {
     let Grant { proof, name, role, volume, .. } = grant;
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);

@@ -271,9 +271,9 @@ pub fn wrong_key(volume: &str, key: &str) -> ApiError {
     ))
 }
 
-/// Whether `capacity` GB have room for the `used` bytes and one percent more.
+/// Whether `capacity` GB have room for the `used` bytes and one percent more. 0 would limit nothing.
 fn has_room(capacity: u64, used: u64) -> bool {
-    capacity as f64 * GIB as f64 >= used as f64 * 1.01
+    capacity > 0 && capacity as f64 * GIB as f64 >= used as f64 * 1.01
 }
 
 /// The smallest capacity that a volume with so many bytes can get, GB.
