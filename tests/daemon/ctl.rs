@@ -337,7 +337,7 @@ fn a_rack_is_named_in_the_same_way_in_every_command() {
     for line in ["node show", "why node", "node set --read-only false"] {
         assert!(names_both(dev.ok(&format!("{line} rack=r1"))), "{line}");
     }
-    dev.ok("ok-to-stop rack=default/r1");
+    dev.ok("ok-to-stop rack=default/r1 --dry-run");
     assert_eq!(dev.run("ok-to-stop zone=default").code, 1);
     // The leader collects events in rounds.
     dev.await_output("events --about 'node-started rack=r1'", &host);
