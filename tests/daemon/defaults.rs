@@ -80,6 +80,12 @@ async fn keys_are_for_the_masters_user_and_for_tokens() {
         assert!(!fs::read_to_string(log).unwrap_or_default().contains(token_secret));
     }
 
+    assert!(ctl(&lab.addr(1), &["connect", "dashboard"]).contains("--address"));
+    let (dashboard, of_browser) = (format!("127.0.{NET}.200"), "User-Agent: Mozilla/5.0\r\n");
+    let connected = ctl(&lab.addr(1), &["connect", "dashboard", "--address", &dashboard]);
+    assert!(connected.lines().any(|it| it == lab.addr(1)), "{connected}");
+    assert!(as_stranger(&lab.addr(1), "/user/list", of_browser).await.contains(secret));
+
     let backups = PathBuf::from(format!("{}-backups", store.display()));
     let has_backup = || async { fs::read_dir(&backups).ok()?.next().map(drop) };
     until(READY_WITHIN, || "a backup".into(), has_backup).await;

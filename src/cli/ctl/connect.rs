@@ -1,4 +1,4 @@
-//! `cfs-master ctl connect`: a token for a program, in the form that its configuration takes.
+//! `cfs-master ctl connect`: a role for a program, and the lines that its configuration takes.
 
 use super::request::to;
 use super::{Ctl, Outcome};
@@ -13,6 +13,14 @@ pub struct Connect {
     /// Name of the new token. The default is the program's.
     #[arg(long)]
     name: Option<String>,
+    /// Grant the role to the program's IP address instead. The dashboard needs this, and no browser may run there.
+    #[arg(
+        long,
+        value_name = "IP",
+        conflicts_with = "name",
+        required_if_eq("program", "dashboard")
+    )]
+    address: Option<String>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -37,9 +45,9 @@ impl Program {
     }
 
     /// What to put where. CubeFS programs send the `NAME:SECRET@` of an address as their credential.
-    fn settings(self, token: &str, masters: &[String]) -> String {
-        let credential = token.replacen('.', ":", 1);
-        let addrs = Vec::from_iter(masters.iter().map(|it| format!("{credential}@{it}")));
+    fn settings(self, token: Option<&str>, masters: &[String]) -> String {
+        let credential = token.map(|it| it.replacen('.', ":", 1) + "@").unwrap_or_default();
+        let addrs = Vec::from_iter(masters.iter().map(|it| format!("{credential}{it}")));
         let list = addrs.join(",");
         match self {
             Self::CfsCli => {
@@ -59,8 +67,10 @@ impl Program {
                 addrs.join("\n")
             ),
             Self::Prometheus => format!(
-                "# In scrape_configs\n- job_name: cfs-master\n  authorization: {}\n  static_configs: {}",
-                json!({"credentials": token}),
+                "# In scrape_configs\n- job_name: cfs-master{}\n  static_configs: {}",
+                token
+                    .map(|it| format!("\n  authorization: {}", json!({"credentials": it})))
+                    .unwrap_or_default(),
                 json!([{"targets": masters}])
             ),
         }
@@ -74,12 +84,24 @@ impl Connect {
             (self.name.as_deref().unwrap_or(program.get_name()), self.program.role().text());
         let masters = ctl.read::<Summary>(to("/status")).await?.masters;
         let masters = Vec::from_iter(masters.into_iter().map(|it| it.addr));
-        let mut change = ctl.preview(format!(
-            "Create the token {name} with the {role} role. It is shown only now."
-        ));
-        let request = to("/right/grant").with("token", name).with("role", role);
-        let Some(token) = change.send(request).await? else { return change.previewed() };
-        let token = token.trim();
+        let request = to("/right/grant").with("role", role);
+        let (preview, request) = match &self.address {
+            None => (
+                format!("Create the token {name} with the {role} role. It is shown only now."),
+                request.with("token", name),
+            ),
+            // The dashboard rejects a token in an address, and passes its users' headers on.
+            Some(address) => (
+                format!("Grant the {role} role to every process at {address}."),
+                request.with("address", address).given(
+                    "relaysBrowsers",
+                    &matches!(self.program, Program::Dashboard).then_some(true),
+                ),
+            ),
+        };
+        let mut change = ctl.preview(preview);
+        let Some(response) = change.send(request).await? else { return change.previewed() };
+        let token = self.address.is_none().then(|| response.trim());
         change.data = json!({"Token": token, "Masters": masters});
         change.done(self.program.settings(token, &masters))
     }

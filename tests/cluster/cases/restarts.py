@@ -133,6 +133,8 @@ def _set_aside(cluster: Cluster) -> set[str]:
 def check_bytes(volume: Volume, problems: Problems) -> None:
     misread = volume.workload.wrong_blocks(everything=True)
     say(f"{volume.name}: {len(volume.workload.errors)} writes failed, {len(misread)} wrong blocks")
+    for error in volume.workload.errors[:3]:
+        say(error)
     problems.check(volume.workload.overwrites, "no overwrite was acknowledged")
     problems.check(not misread, f"{len(misread)} blocks were read wrongly")
 
