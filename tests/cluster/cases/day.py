@@ -16,6 +16,8 @@ def work(run: Run, volume: Volume) -> None:
     cluster, problems = run.cluster, Problems()
     # Meta nodes report the whole machine's memory, and a drain takes no target above this share.
     cluster.masters.get("/admin/setConfig", metaNodeMemoryLowPer=0.7)
+    cluster.masters.get("/cluster/freeze", enable=False)  # A restart may need other partitions.
+    errors_before = len(volume.workload.errors)
     with volume.workload.running():
         cluster.start(NEW_DATA_NODE)
         wait_for("the new node", lambda: NEW_DATA_NODE in _up(cluster), 120)
@@ -28,6 +30,8 @@ def work(run: Run, volume: Volume) -> None:
     _ctl(cluster, "scrub", volume.name, "--deep", "--wait")
     _ctl(cluster, "status")
     check_bytes(volume, problems)
+    problems.check(len(volume.workload.errors) == errors_before, "writes have failed")
+    cluster.masters.get("/cluster/freeze", enable=True)
     problems.conclude()
 
 
@@ -78,7 +82,7 @@ def _drain(cluster: Cluster, node: str) -> None:
 def _replace_disk(cluster: Cluster, replica: Json) -> None:
     node, disk = replica["Node"], replica["Disk"]
     _ctl(cluster, "disk", "drain", node, disk, "--wait")
-    _ctl(cluster, "prepare-restart", node)
+    _ctl(cluster, "prepare-restart", node, "--wait")
     _wipe(cluster, node, "disk")
     cluster.start(node)
     _ctl(cluster, "ok-to-stop", node, "--wait", "--dry-run")
@@ -100,13 +104,11 @@ def _replace_master(cluster: Cluster, master: str) -> None:
 
 def _restart_everything(cluster: Cluster) -> None:
     nodes = _up(cluster)
-    terms = "--allow-failed-writes"  # The cluster is frozen, and a node can have all partitions.
     for node in nodes:
-        _ctl(cluster, "ok-to-stop", node, "--wait", terms)
-        _ctl(cluster, "prepare-restart", node, terms)
+        _ctl(cluster, "prepare-restart", node, "--wait")
         cluster.kill(node)
         cluster.start(node)
-    _ctl(cluster, "ok-to-stop", nodes[-1], "--wait", "--dry-run", terms)
+    _ctl(cluster, "ok-to-stop", nodes[-1], "--wait", "--dry-run", "--allow-failed-writes")
     for master in MASTERS:
         cluster.kill(master)
         cluster.start(master)
