@@ -111,8 +111,19 @@ pub struct Role {
 }
 
 impl Role {
+    pub(super) fn without_expiry(role: &str) -> Self {
+        Self { role: role.to_owned(), volume: String::new(), days: 0 }
+    }
+
+    /// As [`Self::grant`], also for requests with a browser's headers.
+    pub(super) fn grant_with_browsers(&self, whom: (&str, &str)) -> (String, Request) {
+        let (preview, request) = self.grant(whom);
+        let risk = "Any web page that is opened at this address can use the role.";
+        (format!("{preview}\n  {risk}"), request.with("relaysBrowsers", true))
+    }
+
     /// The preview and the request that grant it.
-    fn grant(&self, (proof, name): (&str, &str)) -> (String, Request) {
+    pub(super) fn grant(&self, (proof, name): (&str, &str)) -> (String, Request) {
         let Self { role, volume, days } = self;
         let scope = if volume.is_empty() { String::new() } else { format!(" of volume {volume}") };
         let time = if *days == 0 { "without expiry".into() } else { format!("for {days} days") };
@@ -188,9 +199,7 @@ impl Command {
             Self::Token { what: Token::Withdraw { name } } => revoke(("token", name), false),
             Self::Grant { whom, role, relays_browsers: false } => role.grant(whom.parameter()),
             Self::Grant { whom, role, relays_browsers: true } => {
-                let (preview, request) = role.grant(whom.parameter());
-                let risk = "Any web page that is opened at this address can use the role.";
-                (format!("{preview}\n  {risk}"), request.with("relaysBrowsers", true))
+                role.grant_with_browsers(whom.parameter())
             }
             Self::Revoke { whom, force } => revoke(whom.parameter(), *force),
         };

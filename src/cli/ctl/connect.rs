@@ -1,7 +1,7 @@
 //! `cfs-master ctl connect`: a role for a program, and the lines that its configuration takes.
 
 use super::request::to;
-use super::{Ctl, Outcome};
+use super::{Ctl, Outcome, access};
 use cfs_master::features::status::views::Summary;
 use cfs_master::model::Role;
 use clap::{Args, ValueEnum};
@@ -80,24 +80,18 @@ impl Program {
 impl Connect {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
         let program = self.program.to_possible_value().expect("none is hidden");
-        let (name, role) =
-            (self.name.as_deref().unwrap_or(program.get_name()), self.program.role().text());
+        let name = self.name.as_deref().unwrap_or(program.get_name());
         let masters = ctl.read::<Summary>(to("/status")).await?.masters;
         let masters = Vec::from_iter(masters.into_iter().map(|it| it.addr));
-        let request = to("/right/grant").with("role", role);
-        let (preview, request) = match &self.address {
-            None => (
-                format!("Create the token {name} with the {role} role. It is shown only now."),
-                request.with("token", name),
-            ),
+        let role = access::Role::without_expiry(self.program.role().text());
+        let (preview, request) = match (self.address.as_deref(), self.program) {
+            (None, _) => {
+                let (preview, request) = role.grant(("token", name));
+                (format!("{preview} It is shown only now."), request)
+            }
             // The dashboard rejects a token in an address, and passes its users' headers on.
-            Some(address) => (
-                format!("Grant the {role} role to every process at {address}."),
-                request.with("address", address).given(
-                    "relaysBrowsers",
-                    &matches!(self.program, Program::Dashboard).then_some(true),
-                ),
-            ),
+            (Some(address), Program::Dashboard) => role.grant_with_browsers(("address", address)),
+            (Some(address), _) => role.grant(("address", address)),
         };
         let mut change = ctl.preview(preview);
         let Some(response) = change.send(request).await? else { return change.previewed() };
