@@ -372,6 +372,20 @@ fn a_rack_is_named_in_the_same_way_in_every_command() {
 }
 
 #[test]
+fn a_failed_disk_is_replaced_by_the_manual() {
+    let mut dev = Dev::start(248);
+    let [host, disk, _] = dev.places();
+    writeln!(dev.process.stdin.as_mut().unwrap(), "break {host} {disk}").unwrap();
+    dev.await_output(&format!("disk list {host}"), "broken");
+    dev.ok(&format!("disk drain {host} {disk} --wait"));
+    dev.ok(&format!("disk undrain {host} {disk} --dry-run"));
+    assert!(dev.ok(&format!("disk list {host}")).out.contains("broken"));
+    dev.ok(&format!("disk undrain {host} {disk}"));
+    let disks = dev.json(&format!("disk list {host}"));
+    assert!(disks.as_array().unwrap().iter().all(|it| it["State"] == "ok"), "{disks}");
+}
+
+#[test]
 fn disks_and_nodes_are_drained_and_shown() {
     let dev = Dev::start(112);
     let [host, disk, _] = dev.places();

@@ -27,7 +27,7 @@ cfs-master dev [--dir DIR] [--net N]
   --dir DIR   Keep the data in DIR (default: a temporary directory that is removed on exit)
   --net N     Use the addresses 127.0.N.x (default: 7)
 Commands on standard input: `down ADDRESS` and `up ADDRESS` for storage nodes, `add` for another data node,
-`stop N` and `start N` for masters, and `quit`.";
+`break ADDRESS PATH` for a disk, `stop N` and `start N` for masters, and `quit`.";
 
 const DATA_NODES: usize = 4;
 /// Data nodes that `add` can start.
@@ -303,6 +303,10 @@ impl Cluster {
         let outcome = match (words.as_slice(), id) {
             (["down", addr], _) => {
                 self.fleet.shut_down(addr).await;
+                Ok(())
+            }
+            (["break", addr, disk], _) => {
+                self.fleet.bad_disk(addr, disk);
                 Ok(())
             }
             (["up", addr], _) => self.join(addr).await,

@@ -2,14 +2,18 @@
 
 use super::{Source, is_open};
 use crate::cli::ctl::node::find;
+use crate::cli::ctl::progress::{Poll, follow};
 use crate::cli::ctl::request::to;
 use crate::cli::ctl::{Ctl, Outcome};
 use cfs_master::features::status::views::{DiskRow, NodeDetails, WorkState};
 use cfs_master::model::BalancePlan;
 use cfs_master::wire::reply::printable;
+use std::time::{Duration, Instant};
 
 /// `nodeType` of `/admin/setNodeRdOnly`.
 const META_NODE: u8 = 1;
+/// A node has reported by then that a disk works.
+const RECOVERED_WITHIN: Duration = Duration::from_secs(30);
 
 pub async fn node(ctl: &Ctl, details: &NodeDetails, yes: bool) -> Outcome {
     let source = Source { node: &details.node.addr, disk: None, is_whole: true };
@@ -76,11 +80,7 @@ pub async fn disk(ctl: &Ctl, node: &NodeDetails, disk: &DiskRow) -> Outcome {
             "/disk/cancelDecommission",
         ),
         "lost" => (format!("Load {name} again, and let it accept replicas."), "/disk/reloadDisk"),
-        "broken" => {
-            return Err(format!(
-                "{name} is still reported as broken: replace it, and restart the node"
-            ));
-        }
+        "broken" => return replaced_disk(ctl, &source, disk).await,
         _ => (format!("Let {name} accept replicas again."), "/disk/recommission"),
     };
     let change = ctl.preview(preview);
@@ -90,4 +90,31 @@ pub async fn disk(ctl: &Ctl, node: &NodeDetails, disk: &DiskRow) -> Outcome {
     } else {
         format!("Returned {name} to service.")
     })
+}
+
+/// A starting node asks the master which of its disks are broken, so no restart clears that.
+async fn replaced_disk(ctl: &Ctl, source: &Source<'_>, disk: &DiskRow) -> Outcome {
+    let name = source.name();
+    if disk.partitions > 0 {
+        return Err(format!("{name} is broken, and has replicas: drain it, then replace it"));
+    }
+    let change = ctl.preview(format!("Mark {name} as replaced, and let it accept replicas."));
+    change.send(source.request("/disk/recoverBadDisk")).await?;
+    if ctl.dry_run {
+        return change.previewed();
+    }
+    let asked = Instant::now();
+    let works = follow(async || {
+        let node: NodeDetails = ctl.read(to("/status/node").with("addr", source.node)).await?;
+        let is_broken = node.disks.iter().any(|it| it.path == disk.path && it.state == "broken");
+        Ok(match is_broken && asked.elapsed() < RECOVERED_WITHIN {
+            true => Poll::Waiting("the node's next report".into()),
+            false => Poll::Ended(!is_broken),
+        })
+    });
+    if !works.await? {
+        return Err(format!("{name} is still broken: replace it, and restart the node"));
+    }
+    change.send(source.request("/disk/recommission")).await?;
+    change.done(format!("Returned {name} to service."))
 }
