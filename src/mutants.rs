@@ -100,6 +100,11 @@ const MOVES: &[Mutant] = &[
 /// Those that only a test of `sim/tests` finds, whose file `caught_by` names. Sweeps leave them out.
 pub const OF_TESTS: &[Mutant] = &[
     Mutant { name: "a guessed index is trusted", caught_by: "torn" },
+    Mutant { name: "one marker resets the applied index", caught_by: "power" },
+    Mutant { name: "a comparison precedes the record of restarts", caught_by: "power" },
+    Mutant { name: "a success stays true", caught_by: "late_effects" },
+    Mutant { name: "the last replica is not tried", caught_by: "power" },
+    Mutant { name: "a stop is approved without a probe", caught_by: "power" },
     Mutant { name: "all clients have a new partition in their view", caught_by: "data_moves" },
     Mutant { name: "replicas stay on one machine", caught_by: "hazards" },
     Mutant { name: "old nodes refuse appends", caught_by: "old_nodes" },
@@ -195,7 +200,6 @@ const CLIENTS: &[Mutant] = &[
     Mutant { name: "a reply waits as long as the nodes take", caught_by: "A7" },
     Mutant { name: "the key of a deleted user stays", caught_by: "G6" },
     Mutant { name: "a repeated request begins anew", caught_by: "A7" },
-    Mutant { name: "a success stays true", caught_by: "A9" },
     Mutant { name: "a setting is put into an old record", caught_by: "A8" },
 ];
 
@@ -275,7 +279,6 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a copy is compared with its source alone", caught_by: "T6 or T11" },
     Mutant { name: "any CRC proves a copy", caught_by: "T6 or T11" },
     Mutant { name: "one old CRC proves a copy", caught_by: "T6 or T11" },
-    Mutant { name: "a comparison precedes the record of restarts", caught_by: "T6 or T11" },
     Mutant { name: "a removal compares nothing", caught_by: "T11" },
     Mutant { name: "a proof survives an overwrite", caught_by: "T11" },
     Mutant { name: "a copy vouches for its source", caught_by: "T11" },

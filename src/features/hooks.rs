@@ -100,6 +100,9 @@ pub const ROUNDS: &[Round] = &[
     Round::changing("restarts of data nodes", RESTARTS_INTERVAL, |master, _| {
         Box::pin(scrub::run::restarts::round(master))
     }),
+    Round::changing("stranded partitions", SCRUB_INTERVAL, |master, term| {
+        Box::pin(super::recovery::run::stranded::round(master, term))
+    }),
     Round::changing("damaged replicas", SCRUB_INTERVAL, |master, term| {
         Box::pin(scrub::run::findings::act(master, term))
     }),

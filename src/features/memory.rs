@@ -10,7 +10,7 @@ use super::lifecycle::rules::Jobs;
 use super::meta_plans::rules::execution;
 use super::status::rules::{history::History, latency::Latencies};
 use super::versions::rules::VersionWork;
-use super::{autopilot, flash, lifecycle, scrub, slow};
+use super::{autopilot, flash, lifecycle, recovery, scrub, slow};
 use crate::ids::VolumeId;
 use crate::model::PartitionKey;
 use crate::plan::autopilot::{Pilot, Status, record_of};
@@ -48,6 +48,7 @@ pub(crate) struct Recorded {
 #[derive(Default)]
 pub struct Memory {
     pub(crate) autopilot: SharedPilot,
+    pub(crate) trials: recovery::run::stranded::Trials,
     /// The plan for balancing meta nodes as this leader carries it out.
     pub balance: execution::Memory,
     /// Flash nodes, their groups and manual tasks.

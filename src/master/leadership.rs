@@ -33,10 +33,10 @@ use crate::master::moves::repairing::{
 use crate::master::moves::replica_meta::{remove_forgotten_members, repair_replica_meta};
 use crate::master::moves::{appends, carry_out_moves};
 use crate::master::nodes::contacts::note_contacts;
-use crate::master::stages;
 use crate::master::standby::watch_others;
 use crate::master::usage_limits::record_all_limits;
 use crate::master::version::raise_version;
+use crate::master::{probes, stages};
 use crate::model::{Autopilot, ClusterValue, Duty, DutyMode};
 use crate::mutants::mutant;
 use crate::plan::slow;
@@ -224,6 +224,7 @@ const ROUNDS: &[Round] = &[
     Round::changing("replica meta", limits::CHECK_INTERVAL, |m, term| {
         Box::pin(repair_replica_meta(m, term))
     }),
+    Round::changing("probes", probes::PROBE_INTERVAL, |m, term| Box::pin(probes::round(m, term))),
     Round::changing("cleanup", limits::CHECK_INTERVAL, |m, term| Box::pin(cleanup_round(m, term))),
     Round::new("data partition checks", limits::CHECK_INTERVAL, |m, _| {
         Box::pin(check_data_partitions(m))

@@ -45,6 +45,7 @@ pub struct Live {
     pub moves: moves::MoveTracker,
     pub(crate) refused: probe::Refused,
     pub(super) gains: replica::Gains,
+    pub(super) probes: super::probes::Probes,
     /// Partitions whose record and raft group name different hosts.
     pub replica_meta: Watch,
     pub(crate) old_masters: version::OldMasters,

@@ -34,10 +34,10 @@ pub(crate) use group::{duties, instance, standby};
 pub(crate) use nodes::probe;
 pub use nodes::{admission, fault_domains, fresh, heartbeat, register, reported, senders};
 use replicas::ongoing;
-pub(crate) use replicas::replica;
 pub use replicas::{
     checks, cleanup, compare, divergence, empty_partitions, leaders, loading, partitions,
 };
+pub(crate) use replicas::{probes, replica};
 pub use volumes::{
     cached, clients, deletion, followed, inode_ranges, marking, mounts, usage_limits, volume,
 };

@@ -16,6 +16,7 @@ use crate::copies::hides_replica;
 use crate::fence::is_fenced;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, PartitionStatus, Volume};
+use crate::partition::is_stuck;
 use crate::writes::has_main_class;
 use std::sync::Arc;
 
@@ -68,7 +69,16 @@ pub fn assess(cluster: &Cluster<'_>, partition: &DataPartition, volume: &Facts) 
     } else {
         PartitionStatus::READ_ONLY
     };
+    let live = live - count_as_down(cluster, partition, &mut replicas);
     Assessment { status, replicas, live, unknown, leader, wants_split: false }
+}
+
+/// Stuck replicas take appends, so they have no part in the status. Returns how many were live.
+fn count_as_down(cluster: &Cluster<'_>, dp: &DataPartition, all: &mut [ReplicaState]) -> usize {
+    let is_down = |it: &&mut ReplicaState| {
+        it.life == Life::Live && is_stuck(cluster, dp, &it.addr) && dp.has_host(&it.addr)
+    };
+    all.iter_mut().filter(is_down).map(|it| it.life = Life::Dead).count()
 }
 
 /// A replica with what the master knows beyond its report: a dead one is unavailable, a read-only

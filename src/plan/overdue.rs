@@ -16,6 +16,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+/// A write is on disk after this time, and a failure is noticed.
+pub const SAFE_AFTER_SECS: i64 = 300;
 /// Beyond these limits entries are merged. That only makes more partitions due.
 const SCRUBS_MAX: usize = 64;
 const RANGES_MAX: usize = 1_024;
@@ -320,6 +322,23 @@ impl Overdue {
     pub(crate) fn restarts(&self, id: PartitionId) -> impl Iterator<Item = &Restart> {
         let open = self.scrubs.iter().filter(move |it| it.partitions.contains(&id.0));
         open.flat_map(|it| &it.restarts)
+    }
+
+    /// The partitions that may have lost power in a restart after this one.
+    pub fn restarted_after(&self, state: &State, number: u64) -> BTreeSet<PartitionId> {
+        let mut all = BTreeSet::new();
+        for owed in self.scrubs.iter().filter(|it| it.number > number) {
+            let restarts = owed.restarts.iter().filter(|it| it.suggests_power_loss());
+            let nodes = BTreeSet::from_iter(restarts.flat_map(|it| &it.nodes));
+            let held = nodes.into_iter().flat_map(|it| state.data_partitions_on(it));
+            all.extend(held.map(|it| it.partition_id).filter(|id| owed.partitions.contains(&id.0)));
+        }
+        all
+    }
+
+    /// The earliest write that a restart on record may have cost, unix seconds.
+    pub fn at_risk_since(&self) -> Option<i64> {
+        self.scrubs.iter().flat_map(|it| &it.restarts).filter_map(|it| it.at_risk_since).min()
     }
 
     /// Those of several of its hosts.

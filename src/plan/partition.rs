@@ -172,8 +172,23 @@ impl ReplicaState {
     }
 }
 
-/// Whether the replica on `addr` lives.
+/// Whether the replica on `addr` lives. A [stuck](crate::stuck) one does not.
 pub fn life<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> Life {
+    match is_stuck(cluster, partition, addr) {
+        true => Life::Dead,
+        false => reported_life(cluster, partition, addr),
+    }
+}
+
+pub fn is_stuck<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
+    let probed = &cluster.reports.probed;
+    P::KIND == PartitionKind::Data
+        && !probed.is_empty()
+        && probed.stuck(partition.id(), addr).is_some()
+}
+
+/// Whether it lives by its node's word, which is enough for appends.
+pub fn reported_life<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> Life {
     life_of::<P>(cluster, partition.replica(cluster.reports, addr), addr)
 }
 
@@ -220,7 +235,7 @@ pub fn is_lost<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -
 }
 
 /// The node has started so recently that it may not have loaded all its replicas.
-pub(crate) fn may_be_loading(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
+pub fn may_be_loading(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
     let start = cluster.reports.newcomers.starts.get(&(kind, addr.to_owned()));
     // A new leader has not seen the start. Only a data node reports it.
     let reported = cluster.reports.data_node(addr).filter(|_| kind == PartitionKind::Data);
@@ -247,6 +262,9 @@ pub fn lives<'a, 'c, P: Partition>(
     let cluster = *cluster;
     let reported = partition.reported(cluster.reports);
     partition.hosts().iter().map(move |host| {
+        if is_stuck(&cluster, partition, host) {
+            return (host.as_str(), Life::Dead);
+        }
         let replica = reported.and_then(|reported| reported.replica(host));
         (host.as_str(), life_of::<P>(&cluster, replica, host))
     })
@@ -315,7 +333,7 @@ pub fn leader<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> Option<Arc<
 }
 
 /// The raft members that the replica on `host` reported; `None`: none, or the record has changed.
-pub(crate) fn members<'a, P: Partition>(
+pub fn members<'a, P: Partition>(
     reports: &'a Reports,
     partition: &'a P,
     host: &str,
@@ -427,6 +445,11 @@ pub struct Findings {
 }
 
 impl Findings {
+    pub fn trouble_of(&self, id: PartitionId) -> Option<Troubled> {
+        let at = self.troubled.binary_search_by_key(&id, |it| it.id).ok()?;
+        Some(self.troubled[at])
+    }
+
     /// Counts data partitions that take clients' writes, and that all lie on these nodes.
     pub(crate) fn add_writable<'a>(
         &mut self,

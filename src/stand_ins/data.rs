@@ -243,6 +243,10 @@ fn overwrite(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Repli
     if offset.saturating_add(header.size.into()) > FILE_BYTES_MAX {
         return Err(MISMATCH);
     }
+    let node = state.node(addr).ok_or(NO_PARTITION)?;
+    if node.view.parts.get(&pid).is_some_and(|it| node.forbidden.contains(&it.vol)) {
+        return Err((ResultCode::INTRA_GROUP_NET_ERR, "the data partition is forbidden"));
+    }
     if !state.leads(addr, pid) {
         return Err((ResultCode::TRY_OTHER_ADDR, "raft is not the leader"));
     }

@@ -1,6 +1,6 @@
 //! Disks of data nodes that break, vanish and return.
 
-use super::fleet::{Breach, Fleet, State};
+use super::fleet::{Breach, Fleet, Node, State};
 use serde_json::{Map, json};
 use std::collections::BTreeSet;
 
@@ -31,6 +31,14 @@ impl State {
     pub(super) fn note_undeleted(&mut self, addr: &str, pid: u64) {
         if let Some(node) = self.node(addr).filter(|it| it.has_lost(pid)) {
             node.absent.undeleted.insert(pid);
+        }
+    }
+
+    /// The node clears the mark of a broken disk, unless replicas on it still fail.
+    pub(super) fn recover_disk(&mut self, addr: &str, disk: &str) {
+        let is_empty = |node: &&mut Node| node.view.parts.values().all(|it| it.disk != disk);
+        if let Some(node) = self.node(addr).filter(is_empty) {
+            node.bad_disks.retain(|it| it["DiskPath"] != disk);
         }
     }
 

@@ -44,6 +44,15 @@ pub struct Part {
     /// Its raft does not run.
     #[serde(skip_serializing_if = "is_default")]
     pub is_stopped: bool,
+    /// Its raft log ends before the index at which it was truncated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub has_hole: bool,
+    /// Its raft has met that hole. No report shows it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub has_crashed: bool,
+    /// It has committed entries that the others have lost, so it accepts none of theirs.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_ahead: bool,
     /// A data replica reports that it is being repaired; a meta replica has not stored its snapshot.
     #[serde(skip_serializing_if = "is_default")]
     pub is_recovering: bool,
@@ -263,6 +272,8 @@ pub(super) struct State {
     pub spoils_copies: bool,
     /// See [`Fleet::block_raft`].
     pub is_raft_blocked: bool,
+    /// The data nodes whose raft ports are closed.
+    pub deaf: BTreeSet<String>,
     /// The leaders that partitions were told to have.
     pub leaders: BTreeMap<(Kind, u64), u64>,
     /// Faults for the next operations on any node.
@@ -385,7 +396,7 @@ impl State {
 impl Part {
     /// It takes part in its raft group.
     pub fn is_member(&self) -> bool {
-        !self.is_stopped
+        !self.is_stopped && !self.has_crashed && !self.is_ahead
     }
 }
 

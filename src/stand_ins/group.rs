@@ -34,7 +34,10 @@ impl State {
             self.nodes.iter().any(|node| {
                 let view = &node.view;
                 let is_up = view.id == *id && view.kind == kind && node.is_reachable();
-                is_up && node.has_open(pid) && view.parts.get(&pid).is_some_and(Part::is_member)
+                is_up
+                    && (members.len() == 1 || !self.deaf.contains(&view.addr))
+                    && node.has_open(pid)
+                    && view.parts.get(&pid).is_some_and(Part::is_member)
             })
         })
     }
@@ -48,6 +51,10 @@ impl State {
         let (told, mut live) = (self.leaders.get(&(kind, pid)), 0);
         let first = self.live(kind, pid, members).inspect(|_| live += 1);
         first.min_by_key(|id| (Some(id) != told, *id)).filter(|_| live * 2 > members.len())
+    }
+
+    pub(super) fn has_crashed(&mut self, addr: &str, pid: u64) -> bool {
+        self.node(addr).and_then(|it| it.view.parts.get(&pid)).is_some_and(|it| it.has_crashed)
     }
 
     /// The members that a node's replica knows.

@@ -232,6 +232,9 @@ pub(super) fn handle(
                 None => refuse("no peer to remove".into()),
             }
         }
+        Opcode::DATA_PARTITION_TRY_TO_LEADER if state.has_crashed(addr, header_pid) => {
+            refuse("raft is already shutdown.".into())
+        }
         Opcode::DATA_PARTITION_TRY_TO_LEADER | Opcode::META_PARTITION_TRY_TO_LEADER => {
             state.try_to_lead(addr, header_pid);
             ok("")
@@ -260,7 +263,9 @@ pub(super) fn handle(
             // Members change for the whole group at once, so the log has nothing to add to a list
             // that came late.
             let told = peers(&request["Peers"]);
-            let members = state.members(kind, pid, own_id, &told).unwrap_or(told);
+            let has_log = told.len() > 1 && !state.has_crashed(addr, pid);
+            let members =
+                state.members(kind, pid, own_id, &told).filter(|_| has_log).unwrap_or(told);
             let now = state.now;
             if let Some((replica, part)) = state.replica(addr, pid) {
                 // A group of two commits nothing before that.
@@ -289,6 +294,10 @@ pub(super) fn handle(
                 "PartitionId": pid, "Used": GIB, "PartitionSnapshot": [], "Status": 1, "PartitionStatus": 2, "Result": "", "VolName": vol,
             });
             post(Post::Response(response))
+        }
+        Opcode::RECOVER_BAD_DISK => {
+            state.recover_disk(addr, &text("DiskPath"));
+            ok("")
         }
         Opcode::VERSION_OPERATION => {
             let said = json!({

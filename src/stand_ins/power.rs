@@ -73,6 +73,21 @@ impl Replica {
 }
 
 impl Fleet {
+    /// All hosts of a data partition lose so many entries at the end of its raft log.
+    pub fn shorten_log(&self, pid: u64, entries: usize) {
+        self.lock().shorten_log(pid, entries);
+    }
+
+    /// The raft log of a replica ends before the index at which it was truncated, or an operator has repaired that.
+    pub fn set_hole(&self, addr: &str, pid: u64, has_hole: bool) {
+        self.lock().replica(addr, pid).into_iter().for_each(|(_, part)| part.has_hole = has_hole);
+    }
+
+    /// The replica returns with a longer log, after the others have elected a leader.
+    pub fn leave_ahead(&self, addr: &str, pid: u64) {
+        self.lock().replica(addr, pid).into_iter().for_each(|(_, part)| part.is_ahead = true);
+    }
+
     /// The machine of a data node loses its page cache. Files keep their lengths.
     pub fn lose_power(&self, addr: &str, lost: Lost) {
         let mut state = self.lock();

@@ -88,6 +88,8 @@ pub struct Replica {
     /// Index of the last entry that it has passed, and of the last one that counts as applied.
     passed: u64,
     pub applied: u64,
+    /// It acknowledges and skips the overwrites up to this index, which it has stored as applied.
+    skips_until: u64,
     /// Index of the last entry in its own log, and when it gets more.
     received: u64,
     pub reconnects_at: i64,
@@ -206,6 +208,12 @@ impl Replica {
         let Some(done) = self.passed.checked_sub(group.cut) else { return };
         let pending = self.received.saturating_sub(self.passed);
         for entry in group.entries.iter().skip(done as usize).take(pending as usize) {
+            if matches!(entry, Entry::Overwrite { .. }) && self.passed < self.skips_until {
+                self.passed += 1;
+                continue;
+            } else if matches!(entry, Entry::Members(_) | Entry::Marker(_)) {
+                self.skips_until = self.applied;
+            }
             match entry {
                 Entry::Elected => {}
                 Entry::Overwrite { data, .. } if data.is_empty() => {}
@@ -325,7 +333,20 @@ impl State {
         replica.starts_at = replica.is_new.then_some(now + START_CHECK_EVERY);
         replica.reserves = replica.is_new;
         (part.is_stopped, part.is_recovering) = (replica.is_new, replica.is_new);
+        part.has_crashed = false;
         self.advance(pid);
+    }
+
+    /// No replica had synced the last entries of its raft log, but each has stored its applied index.
+    pub(super) fn shorten_log(&mut self, pid: u64, entries: usize) {
+        let group = self.group(pid);
+        group.entries.truncate(group.entries.len().saturating_sub(entries));
+        let last = group.last();
+        for replica in self.nodes.iter_mut().filter_map(|it| it.replicas.get_mut(&pid)) {
+            replica.skips_until = replica.applied;
+            replica.passed = replica.passed.min(last);
+            replica.received = replica.received.min(last);
+        }
     }
 
     /// Commits an entry through the leader that this node knows.
@@ -357,6 +378,7 @@ impl State {
             self.nodes.iter().filter(holds).map(|node| node.view.addr.clone()).collect();
         for addr in &holders {
             self.run_timers(addr, pid);
+            self.meet_hole(addr, pid);
         }
         for addr in &holders {
             if !self.follows(addr, pid) {
@@ -378,7 +400,9 @@ impl State {
     pub fn follows(&self, addr: &str, pid: u64) -> bool {
         let data_nodes = || self.nodes.iter().filter(|node| node.view.kind == Kind::Data);
         let runs = data_nodes().any(|node| {
-            let is_reached = node.view.addr == addr && node.is_reachable();
+            let is_reached = node.view.addr == addr
+                && node.is_reachable()
+                && (!self.deaf.contains(addr) || self.is_leader(node, pid));
             is_reached && node.view.parts.get(&pid).is_some_and(Part::is_member)
         });
         runs && data_nodes().any(|node| {
@@ -387,6 +411,14 @@ impl State {
                     && self.leader(Kind::Data, pid, &part.peers) == Some(node.view.id)
             })
         })
+    }
+
+    /// Raft stops when it stores an entry behind a hole, and each new leader makes one.
+    fn meet_hole(&mut self, addr: &str, pid: u64) {
+        let has_hole = self.replica(addr, pid).is_some_and(|(_, part)| part.has_hole);
+        if has_hole && self.follows(addr, pid) {
+            self.replica(addr, pid).into_iter().for_each(|(_, part)| part.has_crashed = true);
+        }
     }
 
     fn run_timers(&mut self, addr: &str, pid: u64) {

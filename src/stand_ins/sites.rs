@@ -34,6 +34,15 @@ impl Fleet {
         self.lock().is_raft_blocked = is_blocked;
     }
 
+    /// A firewall closes the raft ports of a data node, or opens them.
+    pub fn close_raft_ports(&self, addr: &str, are_closed: bool) {
+        let deaf = &mut self.lock().deaf;
+        match are_closed {
+            true => deaf.insert(addr.to_owned()),
+            false => deaf.remove(addr),
+        };
+    }
+
     /// Gives a node that has not started yet another address.
     pub fn relocate(&self, addr: &str, to: &str) {
         self.lock().node(addr).into_iter().for_each(|node| to.clone_into(&mut node.view.addr));
@@ -88,10 +97,12 @@ impl Fleet {
         ))
     }
 
-    /// Whether the node runs and has this replica.
+    /// Whether the node runs and has this replica, and no power cut has spoilt its raft log.
     pub fn serves(&self, addr: &str, pid: u64) -> bool {
         self.lock().node(addr).is_some_and(|node| {
-            node.view.up && node.view.parts.contains_key(&pid) && !node.has_lost(pid)
+            node.view.up
+                && node.view.parts.get(&pid).is_some_and(|it| !it.has_crashed && !it.is_ahead)
+                && !node.has_lost(pid)
         })
     }
 

@@ -77,7 +77,8 @@ fn a_replica_that_leads_when_its_move_is_aborted_is_expelled() {
         let mv = it.until(Phase::Leaving, false).await;
         it.ask(&format!("/dataPartition/changeleader?id={AGED}&addr={old}")).await;
         it.ask(&format!("/moves/cancel?number={}&force=true", mv.number)).await;
-        it.cluster.world().sleep(SEC * 30).await;
+        // After 15 s without a leader among the hosts, a probe would start an election.
+        it.cluster.world().sleep(SEC * 10).await;
         assert_eq!(fleet.leader_of(Kind::Data, AGED), Some(old));
         fleet.heal();
         it.cluster.world().sleep(SEC * 180).await;

@@ -211,3 +211,20 @@ fn a_drain_does_not_succeed_beside_a_replica_that_it_has_missed() {
         );
     });
 }
+
+#[test]
+fn a_success_that_no_client_has_received_is_not_told_once_it_is_undone() {
+    on_partition(AGED, |it| async move {
+        let host = it.hosts().await.remove(2);
+        let [delete, add] =
+            ["delete", "add"].map(|verb| format!("/dataReplica/{verb}?id={}&addr={host}", it.id));
+        let remove = Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER.0;
+        it.cluster.fleet().mishap(None, remove, Mishap::AnswerLate(SEC * 27), 1);
+        assert_ne!(reply(&it.cluster, &it.env, &delete).await["code"], 0);
+        it.pass(60).await;
+        it.ask(&add).await;
+        it.until_moved(false).await;
+        it.ask(&delete).await;
+        assert!(!it.hosts().await.contains(&host), "the replica is still there");
+    });
+}

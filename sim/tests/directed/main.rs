@@ -20,6 +20,7 @@ mod old_nodes;
 mod overload;
 mod pairs;
 mod planted;
+mod power;
 mod procedures;
 mod removals;
 mod reports;

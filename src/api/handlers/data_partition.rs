@@ -14,6 +14,7 @@ use crate::limits::DATA_PARTITIONS_PER_REQUEST_MAX;
 use crate::master;
 use crate::master::moves::extents::last_extent;
 use crate::master::partitions::create_data_partitions;
+use crate::master::replica::Replicas;
 use crate::master::settings::UNFREEZE;
 use crate::model::{DataPartition, MediaType, PartitionStatus, RestoreReplica, Volume};
 use crate::mutants::mutant;
@@ -27,7 +28,6 @@ use crate::view::data_partition::{
 };
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::{ApiError, errors};
-use crate::wire::request::RecoverDataReplicaMetaRequest;
 use crate::wire::task::Subject;
 use cfs_master_base::quorum::Quorum;
 use futures::future::join_all;
@@ -460,17 +460,10 @@ pub async fn recover_replica_meta(ctx: Ctx) -> Result<Reply, ApiError> {
     });
     let mut failed = None;
     for addr in differing {
-        let request = RecoverDataReplicaMetaRequest {
-            partition_id: id,
-            peers: partition.peers.to_vec().into(),
-            hosts: partition.hosts.to_vec().into(),
-        };
-        let told = ctx
-            .master
-            .call(&addr, Opcode::RECOVER_DATA_REPLICA_META, Subject::DataPartition(id), request)
-            .await;
+        let told =
+            Replicas { master: &ctx.master, id }.reset_members(&addr, &partition, |_| true).await;
         if let Err(e) = told {
-            failed.get_or_insert_with(|| ApiError::internal(e.to_string()));
+            failed.get_or_insert(e);
         }
     }
     match failed {

@@ -23,6 +23,7 @@ use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::Displaced;
 use crate::plan::moves::settling::Settling;
 use crate::plan::overdue::Overdue;
+use crate::plan::power_loss::PowerLoss;
 use crate::plan::reading::Reading;
 use crate::plan::slow::Marks;
 use crate::state::State;
@@ -51,6 +52,7 @@ const SCRUB: &[Check] = &[
     part::<Corrupt>,
     part::<MetaScrubs>,
     part::<Overdue>,
+    part::<PowerLoss>,
     part::<Reading>,
     part::<RestoredAt>,
     part::<Starts>,

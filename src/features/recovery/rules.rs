@@ -1,5 +1,7 @@
 //! Which partitions cannot go on without the lost nodes, and what is left of them.
 
+pub mod stranded;
+
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{DataPartition, Move, PartitionKey, PartitionKind, PastMove, Phase};
 use crate::plan::cluster::Cluster;
@@ -8,7 +10,7 @@ use crate::plan::life::Life;
 use crate::plan::margin::quorum;
 use crate::plan::moves::allowed::{lacks_replica, stalls_pair};
 use crate::plan::moves::attempts::Paused;
-use crate::plan::partition::{Partition, is_lost, is_reported, life};
+use crate::plan::partition::{Partition, is_lost, is_reported, is_stuck, life};
 use crate::plan::volume::may_be_removed;
 use crate::state::State;
 use std::collections::BTreeMap;
@@ -85,7 +87,9 @@ fn look<P: Partition>(
             true => {
                 named.contains(host)
                     && new != Some(host)
-                    && (is_lost(cluster, partition, host) || stalls_pair(cluster, of, host))
+                    && (is_lost(cluster, partition, host)
+                        || is_stuck(cluster, partition, host)
+                        || stalls_pair(cluster, of, host))
             }
             false => named.contains(host),
         };

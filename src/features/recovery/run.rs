@@ -1,5 +1,7 @@
 //! Lets what is left of a partition go on without its lost replicas, and gives it new ones.
 
+pub(crate) mod stranded;
+
 use super::rules::{Broken, holds_up};
 use crate::ids::PartitionId;
 use crate::master::Master;

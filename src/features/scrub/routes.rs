@@ -7,8 +7,11 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::ids::PartitionId;
+use crate::master::replica::Replicas;
+use crate::plan::partition::is_reported;
 use crate::plan::reading::Reading;
 use crate::wire::reply::{ApiError, errors};
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 pub const ROUTES: &[Route] = &[
@@ -27,6 +30,17 @@ pub const ROUTES: &[Route] = &[
     open("/scrub/status", GET, Leader, Read, Reader, "progress and findings of scrubs")
         .reads(&[may("number", U64), may("format", Text)])
         .to(&status),
+    open(
+        "/scrub/atRisk",
+        GET,
+        Leader,
+        Read,
+        Reader,
+        "the extents of a partition that a restart since a time may have damaged",
+    )
+    .reads(&[must("id", U64), must("since", U64)])
+    .waits_for_nodes()
+    .to(&at_risk),
     route("/scrub/stop", GET_POST, Leader, Change, Operator, "stop a scrub")
         .reads(&[must("number", U64), may("format", Text)])
         .own_ticket("master:scrub")
@@ -105,6 +119,33 @@ pub async fn start(ctx: Ctx) -> Result<Reply, ApiError> {
 pub async fn status(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     show(&ctx, p.has("number").then(|| p.value("number")).transpose()?)
+}
+
+/// `/scrub/atRisk`: those that were written since then, unix seconds. A host lists the time of an overwrite, or of a
+/// write to a tiny extent, only after its restart.
+async fn at_risk(ctx: Ctx) -> Result<Reply, ApiError> {
+    let (p, master) = (ctx.form()?, &ctx.master);
+    let (id, since) =
+        (PartitionId(p.value("id")?), i64::try_from(p.value::<u64>("since")?).unwrap_or(i64::MAX));
+    let (moment, reports) = (master.moment(), master.reports());
+    let dp = moment.state.data_partitions.get(&id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
+    let is_up = |host: &&String| is_reported(&moment.view(&reports), &**dp, host);
+    let hosts = Vec::from_iter(dp.hosts.iter().filter(is_up).cloned());
+    let has_stayed_up =
+        |host: &String| reports.data_node(host).is_some_and(|it| it.start_time < since);
+    if hosts.len() == dp.hosts.len() && hosts.iter().all(has_stayed_up) {
+        return Ok(Reply::ok(&[0_u64; 0]));
+    }
+    let listings = Replicas { master, id }.listings(&hosts).await?;
+    if !listings.iter().any(|it| it.is_complete) {
+        return Err(ApiError::internal("no replica could list all its extents"));
+    }
+    let mut extents = BTreeSet::new();
+    for it in &listings {
+        let is_written = |id: &u64| it.bytes(*id) > 0 && it.modified(*id) >= Some(since);
+        extents.extend(it.extents.keys().copied().filter(is_written));
+    }
+    Ok(Reply::ok(&extents))
 }
 
 /// `/scrub/stop`. The findings so far stay.

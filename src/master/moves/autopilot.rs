@@ -14,7 +14,7 @@ use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::Rank;
-use crate::plan::partition::{life, live_hosts};
+use crate::plan::partition::{is_stuck, life, live_hosts};
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, errors};
 
@@ -68,7 +68,7 @@ impl Requests<'_> {
         if let Some(mv) = txn.read::<Move>(&key) {
             let mut mv = Move {
                 duty: Some(duty),
-                actor: format!("autopilot: {}", duty.text()),
+                actor: crate::plan::autopilot::actor(duty),
                 why: it.cause.text().to_owned(),
                 to_disk: it.to_disk.clone(),
                 ..Move::clone(&mv)
@@ -118,6 +118,9 @@ impl Requests<'_> {
             if live_hosts(&self.cluster, &dp).len() < dp.hosts.len() {
                 return Err(outdated());
             }
+            return self.delete_data(txn, id, &it.from, Deletion::default()).map(drop);
+        }
+        if it.to.is_empty() && is_stuck(&self.cluster, &dp, &it.from) {
             return self.delete_data(txn, id, &it.from, Deletion::default()).map(drop);
         }
         // The planner proposes that only where the operator has allowed it.

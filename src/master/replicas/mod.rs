@@ -9,4 +9,5 @@ pub mod leaders;
 pub mod loading;
 pub(super) mod ongoing;
 pub mod partitions;
+pub(crate) mod probes;
 pub(crate) mod replica;

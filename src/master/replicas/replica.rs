@@ -4,18 +4,19 @@ use crate::env::Mono;
 use crate::ids::{NodeId, PartitionId};
 use crate::master::Master;
 use crate::master::moves::ask::Hosts;
-use crate::master::moves::extents::{Listing, list};
+use crate::master::moves::extents::{Listing, NORMAL, list};
 use crate::master::moves::members::ask_each;
 use crate::master::moves::repairing::setting_flag;
+use crate::model::DataPartition;
 use crate::nodes::CallError;
 use crate::plan::copies::{gained_replica_at, gains_replica, hides_replica, renewal_secs};
 use crate::plan::fence::hides_replica_behind_fence;
 use crate::plan::moves::Answer;
 use crate::wire::opcode::Opcode;
-use crate::wire::packet::Packet;
+use crate::wire::packet::{FLAG_PROTO_VERSION, Packet};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
-use crate::wire::request::RemoveDataPartitionRaftMemberRequest;
+use crate::wire::request::{RecoverDataReplicaMetaRequest, RemoveDataPartitionRaftMemberRequest};
 use crate::wire::task::Subject;
 use bytes::Bytes;
 use futures::FutureExt;
@@ -41,7 +42,7 @@ impl Gains {
 /// The first pause between two looks at applied indexes. It doubles up to the second one.
 const LOOK_AGAIN: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(500)];
 /// A replica that applies nothing for this long does not get further by itself.
-const STALLED_AFTER: Duration = Duration::from_secs(3);
+pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(3);
 /// Markers after which a replica that applies none of them is given up.
 const MARKERS_MAX: u32 = 4;
 
@@ -75,6 +76,45 @@ impl Replicas<'_> {
     pub(crate) async fn listings(&self, hosts: &[String]) -> Result<Vec<Listing>, ApiError> {
         let of = |host| async move { list(self.master, host, self.id).await.map_err(on(host)) };
         try_join_all(hosts.iter().map(|host| of(host.as_str()))).await
+    }
+
+    /// Each of `hosts` has every extent of `other`, at least as long.
+    pub(crate) async fn have_all_of(&self, hosts: &[String], other: &str) -> bool {
+        // Appends that come in between must count for `hosts`.
+        let Ok(wanted) = list(self.master, other, self.id).await else { return false };
+        let has_all =
+            |it: &Listing| wanted.extents.keys().all(|id| it.bytes(*id) >= wanted.bytes(*id));
+        wanted.is_complete
+            && !hosts.is_empty()
+            && self.listings(hosts).await.is_ok_and(|all| all.iter().all(has_all))
+    }
+
+    /// An overwrite of no bytes in no extent changes only the applied index. All hosts but the raft leader refuse it.
+    /// A node without [`DIRECTED_START`](crate::plan::capability::DIRECTED_START) treats it as a write, and stops
+    /// its raft if that fails.
+    pub(crate) async fn overwrite_nothing(&self, host: &str) -> Result<(), CallError> {
+        let mut request = Packet::request(Opcode::RANDOM_WRITE, 0, self.id, Bytes::new());
+        // A cluster can forbid writes without this flag.
+        request.header.extent_type = NORMAL | FLAG_PROTO_VERSION;
+        self.master.call_plain(host, request).await.map(drop)
+    }
+
+    /// Reloads the replica on `host` with those members of the record that `counts` selects.
+    pub(crate) async fn reset_members(
+        &self,
+        host: &str,
+        dp: &DataPartition,
+        counts: impl Fn(&str) -> bool,
+    ) -> Result<(), ApiError> {
+        let request = RecoverDataReplicaMetaRequest {
+            partition_id: self.id,
+            peers: Vec::from_iter(dp.peers.iter().filter(|it| counts(&it.addr)).cloned()).into(),
+            hosts: Vec::from_iter(dp.hosts.iter().filter(|it| counts(it)).cloned()).into(),
+        };
+        let (opcode, subject) =
+            (Opcode::RECOVER_DATA_REPLICA_META, Subject::DataPartition(self.id));
+        let told = self.master.call(host, opcode, subject, request).await;
+        told.map(drop).map_err(|why| ApiError::internal(why.to_string()))
     }
 
     /// The lowest and the highest applied index.

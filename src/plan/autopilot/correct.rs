@@ -1,5 +1,6 @@
 //! Works off the backlog: repairs, further replicas, and replicas in the wrong place.
 
+use super::actor;
 use super::backlog::{Backlog, Entry};
 use super::kept::Kept;
 use super::outages::{OF_ALL, TOGETHER_MIN};
@@ -7,14 +8,14 @@ use super::part::{Flaws, Part, Replica};
 use super::planner::{Place, Planner};
 use super::status::{Cause, Obstacle};
 use crate::capability::may_copy_among;
-use crate::copies::may_hold_only_version;
+use crate::cluster::Cluster;
+use crate::copies::{may_hold_only_version, renewal_secs};
 use crate::eligibility::NewReplica;
-use crate::model::{Duty, PartitionKind};
+use crate::model::{Duty, PartitionKey, PartitionKind, Task};
 use crate::moves::gate::is_kept;
 use crate::moves::meta::allowed::is_time;
 use crate::mutants::mutant;
 use crate::partition::may_be_loading;
-
 use std::time::Duration;
 
 /// Comparing so many node sets costs as much as examining a partition.
@@ -26,6 +27,17 @@ pub(super) struct Choice<'s> {
     pub cost: (Flaws, bool),
     from: Option<Replica>,
     pub nodes: &'s [usize],
+}
+
+/// The last replica that left without a replacement was removed by `heal`, and clients have forgotten its node. A new
+/// replica there would wait for that as a silent member, beside which a single one commits nothing.
+fn is_refilled_now(cluster: &Cluster<'_>, key: PartitionKey) -> bool {
+    let mut past = cluster.state.past_moves.values().rev();
+    let last = past.find(|it| (it.kind, it.partition) == key && it.last.task == Task::Remove);
+    let renewal = renewal_secs(cluster.reports, cluster.now).unsigned_abs();
+    last.is_some_and(|it| {
+        it.last.actor == actor(Duty::Heal) && it.ended.abs_diff(cluster.wall_secs) >= renewal
+    })
 }
 
 impl Planner<'_> {
@@ -68,12 +80,23 @@ impl Planner<'_> {
         }
         self.looks =
             self.looks.saturating_sub(self.layout.racks.len() * leaving.len() / SETS_A_LOOK);
-        if let Some((from, to)) =
-            self.target(duty, part, &leaving)?.filter(|_| self.spend(duty, part.size))
-        {
+        let target = self.target(duty, part, &leaving);
+        if target.is_err() && leaving[0].is_some_and(|it| self.is_rebuilt_in_place(part, it)) {
+            self.start(entry.cause, part, source, leaving[0], None);
+        } else if let Some((from, to)) = target?.filter(|_| self.spend(duty, part.size)) {
             self.start(entry.cause, part, source, from, Some(to));
         }
         Ok(())
+    }
+
+    /// A stuck replica serves stale reads. Once it has left, its own node can take the new one.
+    fn is_rebuilt_in_place(&self, part: &Part<'_>, replica: Replica) -> bool {
+        let node = &self.layout.nodes[replica.node];
+        replica.is_stuck
+            && replica.fault == Some(Cause::ReplicaLost)
+            && node.vacancies > 0
+            && node.disks.iter().any(|it| it.is_open && self.has_room(Duty::Heal, part, &it.load))
+            && !self.is_only_writable(part)
     }
 
     /// Removes the replica without which the rest is placed best; among equals a follower on the fullest node.
@@ -176,7 +199,9 @@ impl Planner<'_> {
         backlog: &Backlog,
     ) -> Result<(), Obstacle> {
         let (cluster, dead_on) = (&self.layout.cluster, self.layout.dead_on(part));
-        if self.is_preview || (dead_on.is_none() && entry.cause != Cause::TooFewReplicas) {
+        let may_be_added =
+            || entry.cause == Cause::TooFewReplicas && !is_refilled_now(cluster, part.key);
+        if self.is_preview || (dead_on.is_none() && !may_be_added()) {
             return Ok(());
         }
         let failing = dead_on.map_or(0, |it| backlog.nodes_with_dead_replicas(it.kind));

@@ -10,7 +10,7 @@
 //! * `drains.rs`: the same targets and budgets for the replicas that drains move.
 //! * `status.rs`, `reasons.rs`, `preview.rs`, `what_if_lost.rs`: what operators are shown.
 //!
-//! Invariant: no move forces a raft group unless [`Kept::heals_pairs`], and no node is removed. A round examines a bounded number of
+//! Invariant: none of these moves forces a raft group unless [`Kept::heals_pairs`], and no node is removed. A round examines a bounded number of
 //! partitions.
 
 mod backlog;
@@ -103,6 +103,11 @@ pub struct Pilot {
     history: History,
     leaders: Leaders,
     status: Arc<Status>,
+}
+
+/// Who has requested the moves of a duty.
+pub fn actor(duty: Duty) -> String {
+    format!("autopilot: {}", duty.text())
 }
 
 /// The record, or its defaults.

@@ -16,7 +16,7 @@ use crate::moves::disks::has_failed;
 use crate::moves::precedence::{Rank, yields};
 use crate::moves::room::size_of;
 use crate::mutants::mutant;
-use crate::partition::{Partition, is_lost, life_of};
+use crate::partition::{Partition, is_lost, is_stuck, life_of};
 use crate::placement::{ZoneRule, distinct, machine};
 use crate::quorum::Quorum;
 use crate::racks::RackLevel;
@@ -30,6 +30,8 @@ pub(super) struct Replica {
     pub is_live: bool,
     /// It is new, and counts as live although no report has it.
     pub is_assumed: bool,
+    /// It is not live, because it takes no part in raft.
+    pub is_stuck: bool,
     pub leads: bool,
     /// Why it has to be replaced.
     pub fault: Option<Cause>,
@@ -183,13 +185,18 @@ impl<'a> Layout<'a> {
         let replica = |host: &String| {
             let (at, path) = (self.position(P::KIND, host)?, disk_on(host));
             let (node, report) = (&self.nodes[at], reported.and_then(|it| it.replica(host)));
-            let is_live = node.is_up && life_of::<P>(cluster, report, host) == Life::Live;
+            let is_up = node.is_up && life_of::<P>(cluster, report, host) == Life::Live;
+            let is_stuck = is_up && is_stuck(cluster, partition, host);
+            let is_live = is_up && !is_stuck;
             let fault = if !node.is_up {
                 node.is_lost.then_some(Cause::NodeLost)
             } else if is_live && is_condemned(cluster.state, (P::KIND, id), host) {
                 Some(Cause::Damaged)
             } else if node.broken_disks.contains(&path) || node.failing.contains(&id.0) {
                 Some(Cause::DiskBroken)
+            } else if is_stuck {
+                let stuck = cluster.reports.probed.stuck(id, host);
+                stuck.filter(|it| it.is_expendable).map(|_| Cause::ReplicaLost)
             } else {
                 // A meta replica also reports itself as unavailable while it knows no leader.
                 (!is_live && (P::KIND == PartitionKind::Data || is_lost(cluster, partition, host)))
@@ -197,7 +204,15 @@ impl<'a> Layout<'a> {
             };
             let leads = is_live && report.is_some_and(|it| it.is_leader);
             let is_assumed = is_live && report.is_some_and(|it| it.assumed);
-            Some(Replica { node: at, disk: node.disk(path), is_live, is_assumed, leads, fault })
+            Some(Replica {
+                node: at,
+                disk: node.disk(path),
+                is_live,
+                is_assumed,
+                is_stuck,
+                leads,
+                fault,
+            })
         };
         partition.hosts().iter().map(replica).collect()
     }
@@ -213,7 +228,7 @@ impl<'a> Layout<'a> {
     /// The node of that replica, if the replica is dead although the node runs.
     pub fn dead_on(&self, part: &Part<'_>) -> Option<&Node<'a>> {
         self.faulty(part)
-            .filter(|it| !it.is_live)
+            .filter(|it| !it.is_live && !it.is_stuck)
             .map(|it| &self.nodes[it.node])
             .filter(|it| it.is_up)
     }

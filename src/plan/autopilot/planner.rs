@@ -387,6 +387,7 @@ impl<'a> Planner<'a> {
             disk: Some(disk),
             is_live: true,
             is_assumed: false,
+            is_stuck: false,
             leads,
             fault: None,
         });

@@ -83,7 +83,7 @@ fn counts(cluster: &Cluster<'_>, dp: &DataPartition, host: &str, addr: &str) -> 
 }
 
 /// The raft leader does not list this host, so its replica gets no overwrites.
-pub(super) fn is_outside_group(cluster: &Cluster<'_>, dp: &DataPartition, host: &str) -> bool {
+pub fn is_outside_group(cluster: &Cluster<'_>, dp: &DataPartition, host: &str) -> bool {
     leader(cluster, dp).is_some_and(|leader| counts(cluster, dp, &leader, host) == Some(false))
 }
 

@@ -45,6 +45,7 @@ use crate::limits::{NODE_TIMEOUT, silent_node_avoided_for};
 use crate::model::{MediaType, PartitionKind};
 use crate::slow::Marks;
 use crate::state::ByText;
+use crate::stuck::Probed;
 use crate::wire::release::Release;
 use imbl::{OrdMap, OrdSet};
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,6 +81,9 @@ pub struct Reports {
     pub(crate) arrivals: arrivals::Arrivals,
     pub withdrawals: withdrawals::Withdrawals,
     pub lag: lag::Lag,
+    pub probed: Probed,
+    /// Data partitions that have passed no probe since most of their hosts restarted.
+    pub unprobed: usize,
     silent: Arc<Silent>,
     slow: Arc<Marks>,
     flapping: Arc<BTreeMap<String, usize>>,

@@ -33,6 +33,8 @@ const ROUNDS: &[&str] = &[
     "autopilot",
     "scrub",
     "restarts of data nodes",
+    "probes",
+    "stranded partitions",
     "damaged replicas",
     "backups of replicas",
 ];

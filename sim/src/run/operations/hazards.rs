@@ -2,6 +2,7 @@
 //! judge the bytes and the namespace. Each hazard only adds that the cluster works again.
 
 mod metadata;
+mod power;
 mod volumes;
 
 use super::desk::{Desk, REPORTED_WITHIN};
@@ -11,7 +12,8 @@ use cfs_master::ids::PartitionId;
 
 impl Desk {
     pub(super) async fn meet_hazard(&mut self) -> Judged {
-        match self.stream.below(12) {
+        let has_raft_hazards = (500..880).contains(&(self.options.seed % 1_000));
+        match self.stream.below(if has_raft_hazards { 20 } else { 12 }) {
             0 => self.remount().await,
             1 => self.readdress().await,
             2 => self.move_after_deletions().await,
@@ -21,7 +23,9 @@ impl Desk {
             8 => self.move_with_lost_responses().await,
             9 => self.delete_and_undo().await,
             10 => self.reuse_name().await,
-            _ => self.shrink_unreported().await,
+            11 => self.shrink_unreported().await,
+            12..=16 => self.cut_power().await,
+            _ => self.close_raft_ports().await,
         }
     }
 

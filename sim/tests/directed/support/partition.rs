@@ -107,6 +107,11 @@ impl OnPartition {
         self.cluster.kill_node(self.position(addr), Crash::Power);
     }
 
+    /// Its machine keeps its pages.
+    pub fn stop(&self, addr: &str) {
+        self.cluster.kill_node(self.position(addr), Crash::Process);
+    }
+
     pub fn start(&self, addr: &str) {
         self.cluster.start_node(self.position(addr));
     }

@@ -9,6 +9,7 @@ use crate::features::diagnostics::rules::takers::{beyond_help, takers};
 use crate::features::diagnostics::run::{self, approvals};
 use crate::features::diagnostics::views::{BlockedView, RestartView, StopView, voters_without};
 use crate::master::masters::silent_from_now;
+use crate::master::probes;
 use crate::mutants::mutant;
 use crate::plan::maintenance::{STOP_RESERVED_SECS, announced};
 use crate::plan::writes::with_unknown_host;
@@ -94,8 +95,9 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     reserved.retain(|_| !mutant!("an approved stop reserves nothing"));
     let has_master = master.members().iter().any(|it| addrs.contains(&it.addr));
     let masters = async { if has_master { silent_from_now(master).await } else { Vec::new() } };
-    let (failed, silent_masters) =
-        futures::future::join(run::hear_witnesses(master, &stopping, &reserved), masters).await;
+    let witnesses = run::hear_witnesses(master, &stopping, &reserved);
+    let (failed, silent_masters, ()) =
+        futures::future::join3(witnesses, masters, probes::before_stop(master, &stopping)).await;
     let down = failed.keys().map(|(_, addr)| addr).chain(&silent_masters).map(String::as_str);
     let down: Vec<&str> =
         down.filter(|addr| !stopping.contains(addr)).chain(reserved.clone()).collect();

@@ -8,6 +8,7 @@ pub(crate) mod incidents;
 mod masters;
 pub(crate) mod mutes;
 mod nodes;
+mod probes;
 mod scrub;
 mod services;
 mod volumes;
@@ -91,7 +92,8 @@ pub(crate) fn codes() -> Vec<&'static str> {
         .chain(["NODE_SLOW", "DISK_SLOW", "NODE_FLAPPING", "ZONE_NAMES", "META_REPLICAS_DIFFER"])
         .chain(["DATA_CORRUPT", "CLUSTER_STARTING", "MASTER_NOT_JOINED", "VOLUME_OLD_CLIENT"])
         .chain(["NODE_VERSION", "LEADER_OVERLOADED", "NODE_OUT_OF_MEMORY", "MASTER_DISK_FULL"])
-        .chain(["META_RANGE_OVERRUN"])
+        .chain(["META_RANGE_OVERRUN", "REPLICA_STUCK", "PARTITION_NO_OVERWRITES"])
+        .chain(["PROBES_PENDING", "POWER_LOSS"])
         .collect()
 }
 
@@ -209,6 +211,7 @@ pub(crate) fn symptoms(
         .chain(nodes::problems(cluster, &maintained))
         .chain(nodes::replicas(cluster, found, known))
         .chain(nodes::unsteady(cluster))
+        .chain(probes::problems(cluster, found))
         .chain(scrub::problems(cluster))
         .chain(autopilot::problems(&record, &known.autopilot))
         .chain(masters::problems(others))
@@ -295,7 +298,13 @@ fn partitions(
             let age = troubled.since.map(|at| cluster.now.saturating_sub(at));
             let name = Name::Partition((*kind, troubled.id), *volume);
             match troubled.trouble {
-                Trouble::NoMajority => dead.push(name, age),
+                Trouble::NoMajority => {
+                    // Their nodes run, so an operator looks for the election.
+                    if probes::cannot_elect(cluster, (*kind, troubled.id)) {
+                        leaderless.push(name.clone(), None);
+                    }
+                    dead.push(name, age)
+                }
                 Trouble::NoLeader => leaderless.push(name, None),
                 Trouble::Short if is_on_purpose(cluster, *kind, troubled, maintained) => {}
                 Trouble::Short => {
@@ -512,6 +521,7 @@ mod tests {
             include_str!("health.rs").split("mod tests").next().unwrap(),
             include_str!("health/masters.rs"),
             include_str!("health/nodes.rs"),
+            include_str!("health/probes.rs"),
             include_str!("health/scrub.rs"),
             include_str!("health/services.rs"),
             include_str!("health/volumes.rs"),

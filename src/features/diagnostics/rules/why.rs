@@ -23,6 +23,7 @@ use crate::plan::waits::Reason;
 use crate::plan::{data_partition, meta_partition};
 use crate::view::autopilot::slow_text;
 use crate::view::units::size;
+use crate::wire::reply::printable;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -186,7 +187,14 @@ fn replicas<P: Partition>(
                 }
                 .into())
             }
-            (Life::Dead, _) => say("its node does not report it".into()),
+            (Life::Dead, _) => {
+                let stuck = cluster
+                    .reports
+                    .probed
+                    .stuck(partition.id(), host)
+                    .filter(|_| P::KIND == PartitionKind::Data);
+                say(stuck.map_or("its node does not report it", |it| it.sign.text()).into())
+            }
             (Life::Live, _) => {
                 let Some(state) = seen.replicas.iter().find(|r| *r.addr == **host) else {
                     continue;
@@ -204,6 +212,9 @@ fn replicas<P: Partition>(
             }
         }
     }
+    let failure =
+        cluster.reports.probed.failure(partition.id()).filter(|_| P::KIND == PartitionKind::Data);
+    why.extend(failure.map(|it| format!("a probe's overwrite fails: {}", printable(&it.why))));
     why
 }
 

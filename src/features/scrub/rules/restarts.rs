@@ -4,7 +4,7 @@ use crate::ids::PartitionId;
 use crate::limits::NODE_TIMEOUT;
 use crate::model::record::Extension;
 use crate::plan::cluster::Cluster;
-use crate::plan::overdue::{Overdue, Restart};
+use crate::plan::overdue::{Overdue, Restart, SAFE_AFTER_SECS};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,8 +12,6 @@ use std::time::Duration;
 /// A node that fails this soon after another one has restarted may have lost the same overwrites: Linux
 /// keeps pages dirty for 35 s, and a failure shows after 18 s.
 const TOGETHER: Duration = Duration::from_secs(90);
-/// A write is on disk after this time, and a failure is noticed.
-const SAFE_AFTER_SECS: i64 = 300;
 /// The masters may lose power too, so they store this often which nodes were still up.
 const CHECKED_EVERY_SECS: u64 = 600;
 

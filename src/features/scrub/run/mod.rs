@@ -15,8 +15,8 @@ use super::rules::restarts::Watch;
 use super::rules::window::{WIDTH, Window, Windows};
 use super::rules::{self, Order};
 use crate::ids::{PartitionId, VolumeId};
-use crate::master::Master;
 use crate::master::version::require_verification;
+use crate::master::{Master, probes};
 use crate::model::{Key, Scrub, ScrubRun};
 use crate::plan::meta_scrub::MetaScrubs;
 use crate::plan::overdue::{Due, Overdue};
@@ -155,7 +155,9 @@ async fn work_on(master: &Master, mut run: ScrubRun) {
         {
             run.bytes_read += bytes_read;
             let read = next.clone().ok().filter(|_| run.deep && !has_gap);
-            if pays(master, &owed, (run.number, id), from, read) {
+            if pays(master, &owed, (run.number, id), from, read)
+                && !probes::is_awaited(master, &owed, id)
+            {
                 paid.insert(id.0..id.0 + 1);
             }
             window.advance(id, next.clone().ok().flatten());

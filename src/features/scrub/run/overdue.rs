@@ -7,7 +7,7 @@ use crate::features::scrub::rules::window::{
     BY_MASTERS_MAX, OWED_WIDTH, WIDTH, lanes, sort_by_backlog,
 };
 use crate::ids::PartitionId;
-use crate::master::Master;
+use crate::master::{Master, probes};
 use crate::model::{DataPartition, FindingKind, PartitionKind, Phase};
 use crate::plan::origins::Origins;
 use crate::plan::overdue::{Due, Overdue};
@@ -130,7 +130,7 @@ pub(super) async fn work(master: &Master) {
         let has_opened_all = pass.fill(&state, &overdue, &mut done, &mut looks);
         let due = |id: &PartitionId| {
             let dp = state.data_partitions.get(id)?;
-            let due = overdue.due(dp)?;
+            let due = overdue.due(dp).filter(|_| !probes::is_awaited(master, &overdue, *id))?;
             (held.get(id) != Some(&due) || !is_disputed(&state, &overdue, dp)).then_some((*id, due))
         };
         let mut open = Vec::from_iter(pass.open.iter().filter_map(due));

@@ -7,7 +7,7 @@ use crate::plan::broken::is_broken;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::{is_complete, is_condemned};
 use crate::plan::life::Life;
-use crate::plan::partition::{Assessment, Found, Partition, is_reported, lives};
+use crate::plan::partition::{Assessment, Found, Partition, is_reported, is_stuck, lives};
 use crate::plan::volume::Facts;
 use crate::plan::{data_partition, meta_partition};
 use cfs_master_base::quorum::Quorum;
@@ -192,6 +192,7 @@ impl PartitionRow {
                 (!cluster.reports.liveness(P::KIND, host, cluster.now).is_active(), "down"),
                 (is_new(host), "copying"),
                 (life == Life::Dead && !is_reported(cluster, partition, host), "missing"),
+                (is_stuck(cluster, partition, host), "stuck"),
                 (life == Life::Dead, "unavailable"),
                 (is_condemned(cluster.state, key, host), "damaged"),
                 (findings.iter().flat_map(|it| &it.nodes).any(|it| it == host), "differs"),

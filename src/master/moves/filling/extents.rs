@@ -19,7 +19,7 @@ pub const EXTENT_QUESTIONS_MAX: usize = 4_096;
 
 const LISTINGS_MAX: u32 = 5;
 /// The extent type that asks for those that are not shared.
-pub(super) const NORMAL: u8 = 1;
+pub(crate) const NORMAL: u8 = 1;
 
 /// Extents numbered above `after`, up to `last`. Each number comes with the bytes of all up to it.
 struct Range {

@@ -4,7 +4,6 @@
 //! empty. Taken after the copy, it would skip every overwrite of the copying time. So the replica
 //! runs raft for a moment now, and replays all that follows on top of its copy.
 
-use super::extents::NORMAL;
 use super::target::Target;
 use super::{appends, reservation};
 use crate::model::{Baseline, PartitionStatus};
@@ -15,11 +14,9 @@ use crate::plan::copies::known_for_secs;
 use crate::plan::moves::Reached;
 use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;
-use crate::wire::packet::{FLAG_PROTO_VERSION, Packet};
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use crate::wire::result_code::ResultCode;
-use bytes::Bytes;
 use futures::future::join_all;
 use serde_json::json;
 use std::time::Duration;
@@ -164,18 +161,12 @@ async fn take_snapshot(target: Target<'_>) -> Result<(), ApiError> {
     target.reload(false).await
 }
 
-/// Only the next applied entry shows that a snapshot has arrived, and a marker would end the repair. An
-/// overwrite of no bytes in no extent changes only the applied index. All hosts but the raft leader refuse it.
+/// Only the next applied entry shows that a snapshot has arrived, and a marker would end the repair.
 async fn append_empty_entry(target: Target<'_>) {
-    // An older node treats it as a write, and stops its raft if that fails.
-    let hosts = target.from.iter().chain([&target.mv.to.addr]);
-    if DIRECTED_START.require(&target.master.reports(), hosts).is_err() {
-        return;
+    let (hosts, replicas) = (target.from.iter().chain([&target.mv.to.addr]), target.replicas());
+    if DIRECTED_START.require(&target.master.reports(), hosts).is_ok() {
+        join_all(target.from.iter().map(|host| replicas.overwrite_nothing(host))).await;
     }
-    let mut request = Packet::request(Opcode::RANDOM_WRITE, 0, target.mv.partition, Bytes::new());
-    // A cluster can forbid writes without this flag.
-    request.header.extent_type = NORMAL | FLAG_PROTO_VERSION;
-    join_all(target.from.iter().map(|host| target.master.call_plain(host, request.clone()))).await;
 }
 
 /// A replica that has applied a change of members no longer counts as under repair, and runs raft

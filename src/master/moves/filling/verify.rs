@@ -15,6 +15,7 @@ use crate::plan::fence::Fence;
 use crate::plan::moves::Reached;
 use crate::plan::moves::gate::Proof;
 use crate::plan::moves::settling::{ON_DISK_AFTER, ON_SLOW_DISK_AFTER, Settling};
+use crate::plan::overdue::Overdue;
 use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
@@ -217,11 +218,12 @@ async fn prove(target: Target<'_>) -> Result<Result<(Evidence, Proof), String>, 
 }
 
 /// Only all bytes can prove the copy. Behind a fence, appends and the replica's own start of raft can have
-/// overlapped with it.
+/// overlapped with it. After a power cut of the sources, their log can have used its indexes again.
 fn is_doubted(target: Target<'_>) -> bool {
     let (state, id) = (target.master.state(), target.mv.partition);
-
+    let dp = state.data_partitions.get(&id);
     target.mv.verifies_bytes
+        || dp.is_some_and(|dp| Overdue::of(&state).joint_restarts(dp).next().is_some())
         || Fence::of(target.mv).is_on
         || !target.has_all_hosts()
         || state.damage.contains_key(&id)

@@ -32,7 +32,7 @@ impl Problem {
             ("NODE", "HELD") => ("", ""),
             ("NODE" | "DISK", _)
             | ("FLASH", "NODE_DOWN")
-            | ("REPLICA", "LOST")
+            | ("REPLICA", "LOST" | "STUCK")
             | ("AUTOPILOT", "HELD") => ("node", first),
             _ => ("", ""),
         };
@@ -50,6 +50,9 @@ impl Problem {
             }
             ("DISK", _) => &["disk", "list", &name],
             ("REPLICA", "LOST") => &["recover", &name],
+            ("REPLICA", "STUCK") => &["partition", "list", "--degraded"],
+            ("POWER", _) => &["scrub", "--status"],
+            ("PROBES", _) => &["status"],
             ("RESTORED", _) | ("REPLICA", "UNRECORDED") => &["adopt"],
             ("REPLICA" | "REPLICAS" | "SCRUB" | "EXTENTS" | "META" | "DATA", _) => {
                 &["scrub", "--status"]

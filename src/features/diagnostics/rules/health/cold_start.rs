@@ -12,10 +12,12 @@ pub(super) const CODE: &str = "CLUSTER_STARTING";
 /// Running nodes have reported to a new leader by then.
 const REPORTED_WITHIN: Duration = Duration::from_secs(5);
 const HELP: &str = "start the nodes that are still down, and wait until they have loaded their partitions: cfs-master ctl node list";
+const HELP_WHEN_LOADED: &str =
+    "wait for the elections; if this persists, check the nodes' raft ports";
 
 /// The problems of a cluster whose nodes do not report.
 pub(super) fn is_effect(code: &str) -> bool {
-    ["NODE_DOWN", "PARTITION_", "VOLUME_NO_WRITES", "NEW_LEADER"]
+    ["NODE_DOWN", "PARTITION_", "VOLUME_NO_WRITES", "NEW_LEADER", "PROBES_PENDING"]
         .iter()
         .any(|it| code.starts_with(it))
 }
@@ -25,7 +27,7 @@ pub(super) fn explain(cluster: &Cluster<'_>, all: &mut Vec<Symptom>) {
     let loaded =
         || cluster.nodes().filter(|(kind, addr, _)| has_loaded(cluster, *kind, addr)).count();
     let is_unavailable = |it: &Symptom| match it.code {
-        "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" => true,
+        "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" | "PARTITION_NO_OVERWRITES" => true,
         "NEW_LEADER" => {
             cluster.reports.age(cluster.now) >= REPORTED_WITHIN
                 && loaded() < cluster.nodes().count()
@@ -33,14 +35,21 @@ pub(super) fn explain(cluster: &Cluster<'_>, all: &mut Vec<Symptom>) {
         "REPLICA_LOST" => cluster.reports.age(cluster.now) < NODE_LOADS_WITHIN,
         _ => false,
     };
+    // Waiting does not help a replica that is stuck.
+    let has_ended = || {
+        let is_up = |(kind, addr, _)| cluster.reports.liveness(kind, addr, cluster.now).is_active();
+        cluster.reports.probed.all_stuck().next().is_some() && cluster.nodes().all(is_up)
+    };
     if !is_starting(cluster)
+        || has_ended()
         || !all.iter().any(is_unavailable)
         || mutant!("a cold start is an outage")
     {
         return;
     }
     all.retain(|it| it.code != "REPLICA_LOST");
-    all.iter_mut().filter(|it| is_effect(it.code)).for_each(|it| it.help = HELP.to_owned());
+    let help = if loaded() < cluster.nodes().count() { HELP } else { HELP_WHEN_LOADED };
+    all.iter_mut().filter(|it| is_effect(it.code)).for_each(|it| it.help = help.to_owned());
     let progress = format!("{} of {} storage nodes loaded", loaded(), cluster.nodes().count());
     all.splice(
         ..0,
@@ -48,7 +57,7 @@ pub(super) fn explain(cluster: &Cluster<'_>, all: &mut Vec<Symptom>) {
             CODE,
             Severity::Warning,
             "the cluster is starting",
-            HELP,
+            help,
         ),
     );
 }

@@ -60,6 +60,7 @@ pub(crate) fn of(cx: Context<'_>, symptoms: Vec<Symptom>) -> Vec<Incident> {
     it.nodes_down();
     it.broken_disks();
     it.lost_replicas();
+    it.stuck_replicas();
     it.findings();
     it.room();
     it.masters_down();
@@ -184,7 +185,9 @@ impl Triage<'_> {
 /// Empty where the problem's own words say it.
 fn effect_of(code: &str) -> &'static str {
     match code {
-        "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" => "reads and writes of their files stall",
+        "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" | "PARTITION_NO_OVERWRITES" => {
+            "reads and writes of their files stall"
+        }
         "VOLUME_NO_WRITES" | "VOLUME_FULL" => "clients cannot write new data",
         "MASTER_DISK_FULL" => "none on clients so far. A master exits when its disk is full",
         "PARTITION_SHORT" | "VOLUME_ZONES" | "ZONE_NAMES" => {
@@ -193,6 +196,8 @@ fn effect_of(code: &str) -> &'static str {
         cold_start::CODE => {
             "reads and writes can stall or fail in partitions that are not loaded yet"
         }
+        "POWER_LOSS" => "files that were written in that time may have old bytes, or be missing",
+        "PROBES_PENDING" => "after a power cut, overwrites may be acknowledged and dropped",
         "NEW_LEADER" => "unknown until the nodes have reported",
         "LEADER_OVERLOADED" => "clients keep their partitions, and learn of changes late",
         "MASTER_NOT_JOINED" => "they do not vote, and clients use the other masters",

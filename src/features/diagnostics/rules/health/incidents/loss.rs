@@ -65,9 +65,7 @@ impl Loss {
         let mut add = |key @ (kind, id): PartitionKey,
                        volume: VolumeId,
                        [hosts, wanted, lost]: [usize; 3]| {
-            let troubled = cx.found.get(&(kind, volume)).map_or(&[][..], |it| &it.troubled);
-            let checked =
-                troubled.binary_search_by_key(&id, |it| it.id).ok().map(|at| troubled[at]);
+            let checked = cx.found.get(&(kind, volume)).and_then(|it| it.trouble_of(id));
             let mv = state.moves.get(&key);
             let unverified =
                 usize::from(hosts > wanted && mv.is_some_and(|it| it.unverified().is_some()));
@@ -78,7 +76,8 @@ impl Loss {
             loss.partitions.push(key);
             volumes.insert(volume);
             if !Quorum::new(voting, hosts).holds()
-                || checked.is_some_and(|it| it.trouble == Trouble::NoMajority)
+                || checked.is_some_and(|it| it.trouble != Trouble::Short)
+                || (kind == PartitionKind::Data && cluster.reports.probed.failure(id).is_some())
             {
                 if kind == PartitionKind::Data && hosts > lost {
                     loss.recoverable += 1;
@@ -152,6 +151,7 @@ impl Loss {
         let has = |key| self.partitions.binary_search(&key).is_ok();
         match (code, &case.name) {
             (_, Name::Partition(key, _)) => has(*key),
+            ("PROBES_PENDING", _) => self.without_quorum > 0,
             ("VOLUME_NO_WRITES", _) => self.volumes.contains(case.thing()),
             ("AUTOPILOT_ADVICE" | "AUTOPILOT_BLOCKED", _) => {
                 case.word(0) == Duty::Heal.text() && !self.partitions.is_empty()
@@ -353,7 +353,7 @@ impl Triage<'_> {
         }
         let nodes = nodes.iter().map(|it| it.to_string()).collect();
         Incident {
-            effect: self.effect(loss),
+            effect: self.effect(loss, "clients keep working"),
             next: next.join(". "),
             action: action.0.into(),
             command: action.1,
@@ -393,7 +393,8 @@ impl Triage<'_> {
         abridged(doubted.map(|it| &it.name), NAMED_MAX)
     }
 
-    fn effect(&self, loss: &Loss) -> String {
+    /// `at_best`: what clients notice if all partitions work.
+    pub(super) fn effect(&self, loss: &Loss, at_best: &str) -> String {
         let have =
             |number| format!("{} {}", count(number, "partition"), agree(number, "has", "have"));
         let mut parts = Vec::from_iter((loss.without_quorum > 0).then(|| {
@@ -415,7 +416,7 @@ impl Triage<'_> {
                 format!("volumes: {}", abridged(&loss.volumes, NAMED_MAX))
             }
             "" => match self.in_doubt(loss).as_str() {
-                "" => "clients keep working".into(),
+                "" => at_best.into(),
                 names => format!(
                     "writes of new data to {names} can fail until clients refresh their partitions"
                 ),

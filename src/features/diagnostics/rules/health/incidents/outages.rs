@@ -3,10 +3,11 @@
 
 use super::loss::{Loss, Remedy, with_nodes};
 use super::{APART_MAX, NAMED_MAX, Triage, agree, ctl};
-use crate::model::Brake;
 use crate::model::nodes::DEFAULT_RACK;
+use crate::model::{Brake, PartitionKind};
 use crate::plan::autopilot::{meets_fuse, record_of};
 use crate::plan::cluster::Cluster;
+use crate::plan::overdue::Overdue;
 use crate::plan::placement::machine;
 use crate::plan::racks::Rack;
 use crate::plan::waits::Reason;
@@ -14,8 +15,10 @@ use crate::view::autopilot::down_secs;
 use crate::view::units::age;
 use crate::wire::reply::abridged;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 const TOGETHER_SECS: u64 = 60;
+const EXITS_WITHIN: Duration = Duration::from_secs(30);
 
 impl Triage<'_> {
     pub(super) fn nodes_down(&mut self) {
@@ -71,6 +74,10 @@ impl Triage<'_> {
                 &format!("; {frozen} is frozen: it accepts connections, but does not respond");
             it.action = "kill it (kill -9) and start it again. Do not resume it: a meta node would replay old requests".into();
             it.command.clear();
+        } else if let Some(addr) = nodes.iter().find(|it| has_exited_at_start(&cx.cluster, it)) {
+            it.cause += &format!("; {addr} went down again right after its start");
+            it.action = "read its log. If that says \"append discontinuous log\", repair that raft log (docs/operating/power.md)".into();
+            it.command.clear();
         } else if loss.partitions.is_empty() {
             (it.action, it.command) =
                 ("start it, or remove it from the cluster:".into(), ctl(["node", "drain", first]));
@@ -93,6 +100,19 @@ impl Triage<'_> {
             _ => loss.explains(&cx, code, case),
         });
     }
+}
+
+/// A v3.6.0 data node exits at the first entry for a raft log with a hole.
+fn has_exited_at_start(cluster: &Cluster<'_>, addr: &str) -> bool {
+    let start = cluster.reports.newcomers.starts.get(&(PartitionKind::Data, addr.to_owned()));
+    let node = cluster.data_node(addr);
+    let has_restarted = || {
+        let overdue = Overdue::of(cluster.state);
+        let mut held = cluster.state.data_partitions_on(addr);
+        held.any(|it| overdue.joint_restarts(it).any(|it| it.is_observed))
+    };
+    start.is_some_and(|it| node.heard_at.is_none_or(|at| at < it.at + EXITS_WITHIN))
+        && has_restarted()
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -7,6 +7,7 @@ use crate::plan::broken::fault_of;
 use crate::plan::copies::is_condemned;
 use crate::plan::moves::disks::on_disk;
 use crate::plan::partition::{host_down, is_lost};
+use crate::plan::stuck::Sign;
 use crate::view::incident::Incident;
 use crate::view::units::count;
 use crate::wire::reply::abridged;
@@ -73,6 +74,43 @@ impl Triage<'_> {
             agree(names.len(), "is", "are")
         );
         self.add("REPLICA_LOST", it, |code, case| loss.explains(&cx, code, case));
+    }
+
+    pub(super) fn stuck_replicas(&mut self) {
+        let (cx, names) = (self.cx, self.things("REPLICA_STUCK"));
+        let (probed, nodes) =
+            (&cx.cluster.reports.probed, names.iter().map(String::as_str).collect());
+        if names.is_empty() {
+            return;
+        }
+        let loss = Loss::of(&cx, &nodes, true, &|(kind, id), node, _| {
+            kind == PartitionKind::Data && probed.stuck(id, node).is_some()
+        });
+        let is_cut_off = probed.all_stuck().all(|it| it.2.sign == Sign::CutOff);
+        let (next, action) = match is_cut_off {
+            true => (
+                "they catch up once their nodes reach the others",
+                "check the firewall: all data nodes need each other's raft ports",
+            ),
+            false => (
+                "the heal duty rebuilds those that a restart has left so",
+                "if this lasts over 10 minutes, see docs/operating/power.md, and preview a recovery:",
+            ),
+        };
+        let it = Incident {
+            cause: format!("replicas on {} take no part in raft", abridged(&names, NAMED_MAX)),
+            effect: self.effect(&loss, "follower reads from them can return old bytes"),
+            next: next.into(),
+            action: action.into(),
+            command: if is_cut_off {
+                String::new()
+            } else {
+                with_nodes(&cx.cluster, &["recover"], &nodes)
+            },
+            nodes: names.clone(),
+            ..Incident::default()
+        };
+        self.add("REPLICA_STUCK", it, |code, case| loss.explains(&cx, code, case));
     }
 
     pub(super) fn findings(&mut self) {

@@ -1,0 +1,80 @@
+//! What probes have found, and no report shows.
+
+use super::cases::Name;
+use super::{Cases, Severity, Symptom};
+use crate::go::Time;
+use crate::model::{PartitionKey, PartitionKind};
+use crate::plan::cluster::Cluster;
+use crate::plan::partition::{Found, Trouble, leader};
+use crate::plan::power_loss::PowerLoss;
+use crate::view::units::count;
+use crate::wire::reply::abridged;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+pub(super) fn problems(cluster: &Cluster<'_>, found: &Found) -> [Option<Symptom>; 4] {
+    let (probed, age) = (&cluster.reports.probed, |since| Some(cluster.now.saturating_sub(since)));
+    let mut failing = Cases::default();
+    for (id, failure) in probed.all_failing() {
+        let Some(dp) = cluster.state.data_partitions.get(&id) else { continue };
+        let checked = found.get(&(PartitionKind::Data, dp.vol_id));
+        if checked.and_then(|it| it.trouble_of(id)).is_none_or(|it| it.trouble == Trouble::Short) {
+            failing.push(Name::Partition((PartitionKind::Data, id), dp.vol_id), age(failure.since));
+        }
+    }
+    let mut by_node: BTreeMap<&str, (usize, Duration)> = BTreeMap::new();
+    for (_, host, stuck) in probed.all_stuck() {
+        let (replicas, since) = by_node.entry(host).or_insert((0, stuck.since));
+        (*replicas, *since) = (*replicas + 1, stuck.since.min(*since));
+    }
+    let mut stuck = Cases::default();
+    for (host, (replicas, since)) in by_node {
+        if cluster.reports.data_liveness(host, cluster.now).is_active() {
+            stuck.add(format!("{host} ({})", count(replicas, "replica")), age(since));
+        }
+    }
+    let unprobed = Some(cluster.reports.unprobed).filter(|it| *it > 0);
+    [
+        power_loss(cluster),
+        Cases::of(unprobed.map(|it| count(it, "data partition")).into_iter()).problem(
+            "PROBES_PENDING",
+            Severity::Warning,
+            "restarts of most hosts that no probe has followed yet",
+            "keep applications stopped until this ends: after a power cut, their overwrites may be dropped",
+        ),
+        failing.problem(
+            "PARTITION_NO_OVERWRITES",
+            Severity::Error,
+            "data partitions in which a probe's overwrite fails",
+            "for the cause: cfs-master ctl why data-partition ID",
+        ),
+        stuck.problem(
+            "REPLICA_STUCK",
+            Severity::Warning,
+            "data nodes with replicas that take no part in raft",
+            "check that the nodes reach each other's raft ports; after a power cut, see docs/operating/power.md",
+        ),
+    ]
+}
+
+fn power_loss(cluster: &Cluster<'_>) -> Option<Symptom> {
+    const NAMED_MAX: usize = 10;
+    let PowerLoss { since, until, partitions } = PowerLoss::of(cluster.state, cluster.wall_secs)?;
+    let ids = abridged(partitions.into_iter().flatten().map(|it| it.to_string()), NAMED_MAX);
+    let (since, until) = (since.map(Time::of_secs), Time::of_secs(until));
+    let window = since.map_or(format!("until {until}"), |since| format!("from {since} to {until}"));
+    let since = since.map_or("TIME".to_owned(), |it| it.to_string());
+    Cases::of([format!("{window} (raft logs of data partitions {ids})")].iter()).problem(
+        "POWER_LOSS",
+        Severity::Warning,
+        "power cut that may have cost acknowledged writes",
+        format!("check the files that this lists, then mute the code (docs/operating/power.md): cfs-master ctl files --at-risk-since {since}"),
+    )
+}
+
+/// A data partition has stuck replicas, and no leader.
+pub(super) fn cannot_elect(cluster: &Cluster<'_>, (kind, id): PartitionKey) -> bool {
+    let dp = || cluster.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
+    cluster.reports.probed.stuck_in(id).next().is_some()
+        && dp().is_some_and(|it| leader(cluster, &**it).is_none())
+}

@@ -1,0 +1,158 @@
+//! Which data partitions are probed, and when.
+
+use super::is_at_ease;
+use crate::ids::{PartitionId, Term, VolumeId};
+use crate::model::PartitionKind;
+use crate::plan::cluster::Cluster;
+use crate::plan::overdue::Overdue;
+use crate::state::State;
+use cfs_master_base::quorum::Quorum;
+use imbl::ordmap::DiffItem;
+use std::collections::BTreeMap;
+use std::f64::consts::GOLDEN_RATIO;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Each partition is probed this often, or as often as [`ROTATED_A_SECOND`] allows.
+const ROTATION_SECS: f64 = 600.0;
+const ROTATED_A_SECOND: f64 = 20.0;
+/// A probe is repeated after a quarter of the time for which it has been due, within these limits.
+const AGAIN_AFTER: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(60)];
+/// Waiting partitions that one round looks at.
+const LOOKS_MAX: usize = 50_000;
+/// Nodes that start within this time may have lost their power together, seconds.
+const TOGETHER_SECS: u64 = 90;
+
+/// The reasons for probes, as far as this leader has seen them.
+#[derive(Clone, Default)]
+pub(super) struct Causes {
+    state: Option<Arc<State>>,
+    /// The start time that each data node reports.
+    starts: imbl::OrdMap<String, i64>,
+    pub last_restart: u64,
+    /// Where the rotation goes on, and how many probes it is behind.
+    rotation: (Option<PartitionId>, f64),
+}
+
+impl Causes {
+    /// The partitions that have become due. To be called once a second.
+    pub fn follow(
+        &mut self,
+        cluster: &Cluster<'_>,
+        state: &Arc<State>,
+        term: Term,
+    ) -> Vec<PartitionId> {
+        let overdue = Overdue::of(state);
+        let mut due = Vec::from_iter(overdue.restarted_after(state, self.last_restart));
+        self.last_restart = overdue.last_restart();
+        if let Some(before) = self.state.replace(state.clone()) {
+            due.extend(moved(&before, state));
+            let partitions = |volume| state.data_partitions_of_volume(volume);
+            due.extend(unbanned(&before, state).flat_map(partitions).map(|it| it.partition_id));
+        }
+        if !cluster.reports.presumes(cluster.now) {
+            due.extend(self.rotate(cluster, term));
+        }
+        due
+    }
+
+    /// The partitions of the nodes that have just started, and whether most of their hosts have been down. A restart
+    /// takes seconds to get on record, and clients may lose overwrites meanwhile.
+    pub fn started(&mut self, cluster: &Cluster<'_>) -> Vec<(PartitionId, bool)> {
+        // A partition that is newer than the last look has lost nothing.
+        let (mut due, Some(before)) = (Vec::new(), &self.state) else { return Vec::new() };
+        for addr in cluster.state.data_nodes.values().map(|it| &it.addr) {
+            let start = cluster.data_node(addr).start_time;
+            if start == 0 || self.starts.get(addr) == Some(&start) {
+                continue;
+            }
+            self.starts.insert(addr.clone(), start);
+            if cluster.reports.newcomers.starts.contains_key(&(PartitionKind::Data, addr.clone())) {
+                let was_down = |host: &&String| {
+                    let (node, liveness) = cluster.heard_data_node(host);
+                    !liveness.is_active() || node.start_time.abs_diff(start) < TOGETHER_SECS
+                };
+                for dp in before.data_partitions_on(addr) {
+                    let down =
+                        Quorum::new(dp.hosts.iter().filter(was_down).count(), dp.hosts.len());
+                    due.push((dp.partition_id, down.holds()));
+                }
+            }
+        }
+        due
+    }
+
+    fn rotate(&mut self, cluster: &Cluster<'_>, term: Term) -> Vec<PartitionId> {
+        let (all, (next, owed)) = (&cluster.state.data_partitions, &mut self.rotation);
+        let Some((last, _)) = all.get_max() else { return Vec::new() };
+        *owed += ROTATED_A_SECOND.min(all.len() as f64 / ROTATION_SECS);
+        // Leaders that change often must not all begin at the same partition.
+        let from = next.unwrap_or(PartitionId(
+            (last.0 as f64 * (term.0 as f64 * GOLDEN_RATIO).fract()) as u64,
+        ));
+        let mut due =
+            Vec::from_iter(all.range(from..).chain(all).take(*owed as usize).map(|it| *it.0));
+        *owed = owed.fract();
+        *next = Some(due.last().map_or(from, |it| PartitionId(it.0 + 1)));
+        due.retain(|id| is_at_ease(cluster, &all[id]));
+        due
+    }
+}
+
+fn moved<'a>(before: &'a State, now: &'a State) -> impl Iterator<Item = PartitionId> + 'a {
+    before.moves.diff(&now.moves).filter_map(|it| match it {
+        DiffItem::Remove((PartitionKind::Data, id), _) => Some(*id),
+        _ => None,
+    })
+}
+
+fn unbanned<'a>(before: &'a State, now: &'a State) -> impl Iterator<Item = VolumeId> + 'a {
+    before.volumes.diff(&now.volumes).filter_map(|it| match it {
+        DiffItem::Update { old, new } if old.1.forbidden && !new.1.forbidden => Some(*new.0),
+        _ => None,
+    })
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) struct Turn {
+    since: Duration,
+    at: Duration,
+}
+
+/// The partitions that await a probe which finds nothing.
+#[derive(Default)]
+pub(super) struct Queue {
+    turns: BTreeMap<PartitionId, Turn>,
+    /// Where the next round begins.
+    next: PartitionId,
+}
+
+impl Queue {
+    pub fn has(&self, id: PartitionId) -> bool {
+        self.turns.contains_key(&id)
+    }
+
+    pub fn add(&mut self, id: PartitionId, now: Duration) -> Turn {
+        let turn = Turn { since: now, at: now };
+        self.turns.insert(id, turn);
+        turn
+    }
+
+    pub fn ready(&mut self, most: usize, now: Duration) -> Vec<(PartitionId, Turn)> {
+        let (later, earlier) = (self.turns.range(self.next..), self.turns.range(..self.next));
+        let looked = later.chain(earlier).take(LOOKS_MAX).inspect(|it| self.next = *it.0);
+        looked.filter(|it| it.1.at <= now).take(most).map(|(id, it)| (*id, *it)).collect()
+    }
+
+    /// A partition that has become due again during its probe stays so.
+    pub fn end(&mut self, id: PartitionId, turn: Turn, is_done: bool, now: Duration) {
+        if self.turns.get(&id) != Some(&turn) {
+            return;
+        }
+        let pause = (now.saturating_sub(turn.since) / 4).clamp(AGAIN_AFTER[0], AGAIN_AFTER[1]);
+        match is_done {
+            true => self.turns.remove(&id),
+            false => self.turns.insert(id, Turn { at: now + pause, ..turn }),
+        };
+    }
+}

@@ -1,0 +1,278 @@
+//! What probes have found out about data partitions. A node reports a replica as healthy even if its raft has
+//! stopped, or cannot reach the others. Such a replica is *stuck*: it takes appends, but no overwrites, and has no vote.
+
+use crate::ids::PartitionId;
+use crate::model::{PartitionKind, Phase};
+use crate::moves::precedence::ADOPTED;
+use crate::state::State;
+use imbl::OrdMap;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A replica that applies nothing for this long is not just slow.
+const STUCK_AFTER: Duration = Duration::from_secs(15);
+/// An election is over by then, and a node has learned that a volume is no longer forbidden.
+const FAILING_AFTER: Duration = Duration::from_secs(15);
+
+/// How a replica shows that it is stuck.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sign {
+    /// It applies no entries, and no other replica on its node has since.
+    CutOff,
+    /// It applies no entries, although others on its node do.
+    Behind,
+    /// Its node says that its raft has stopped.
+    Stopped,
+}
+
+impl Sign {
+    pub fn text(self) -> &'static str {
+        match self {
+            Self::CutOff => "it applies no raft entries: check the raft ports of its node",
+            Self::Behind => "it applies no raft entries, although other replicas on its node do",
+            Self::Stopped => "its raft has stopped",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stuck {
+    pub sign: Sign,
+    /// The first and the last probe that has found it so.
+    pub since: Duration,
+    pub seen: Duration,
+    /// The markers that end the skipping of overwrites are in the log for it.
+    pub has_markers: bool,
+    /// Its node was asked whether its raft has stopped.
+    pub was_asked: bool,
+    /// A restart explains it, and the replicas that are not stuck have every extent at least as long.
+    pub is_expendable: bool,
+}
+
+impl Stuck {
+    pub fn lasts(&self) -> Duration {
+        self.seen.saturating_sub(self.since)
+    }
+}
+
+/// What a probe has seen of a replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Response {
+    Applies,
+    /// It has applied neither the overwrite nor the markers.
+    Lags(Sign),
+    /// Its raft has stopped. Or it runs, which says nothing more in a group without a leader.
+    HasStopped(bool),
+}
+
+/// What one probe has seen.
+#[derive(Debug, Default)]
+pub struct Seen {
+    pub hosts: Vec<(String, Response)>,
+    /// Why a client's overwrite would fail.
+    pub failure: Option<String>,
+}
+
+/// Overwrites fail.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failure {
+    pub since: Duration,
+    seen: Duration,
+    pub why: String,
+}
+
+/// What is wrong with a partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Faults {
+    stuck: BTreeMap<String, Stuck>,
+    failure: Option<Failure>,
+}
+
+impl Faults {
+    fn is_empty(&self) -> bool {
+        self.stuck.is_empty() && self.failure.is_none()
+    }
+
+    fn stuck(&self) -> impl Iterator<Item = (&str, Stuck)> {
+        let all = self.stuck.iter().map(|(host, it)| (host.as_str(), *it));
+        all.filter(|(_, it)| it.lasts() >= STUCK_AFTER)
+    }
+
+    fn failure(&self) -> Option<&Failure> {
+        self.failure.as_ref().filter(|it| it.seen >= it.since + FAILING_AFTER)
+    }
+}
+
+/// A replica after a further response.
+fn after(known: Option<Stuck>, response: Response, now: Duration) -> Option<Stuck> {
+    let new = |sign| Stuck {
+        sign,
+        since: now,
+        seen: now,
+        has_markers: false,
+        was_asked: false,
+        is_expendable: false,
+    };
+    let has_stopped = known.is_some_and(|it| it.sign == Sign::Stopped);
+    match response {
+        Response::Applies => None,
+        Response::Lags(sign) => {
+            let sign = if has_stopped { Sign::Stopped } else { sign };
+            Some(Stuck { sign, seen: now, has_markers: true, ..known.unwrap_or(new(sign)) })
+        }
+        Response::HasStopped(true) => {
+            let sign = Sign::Stopped;
+            Some(Stuck { sign, seen: now, was_asked: true, ..known.unwrap_or(new(sign)) })
+        }
+        Response::HasStopped(false) => {
+            known.filter(|_| !has_stopped).map(|it| Stuck { was_asked: true, ..it })
+        }
+    }
+}
+
+/// The partitions whose last probes have found a fault.
+#[derive(Clone, Debug, Default)]
+pub struct Probed(OrdMap<PartitionId, Faults>);
+
+impl Probed {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn has_faults(&self, id: PartitionId) -> bool {
+        self.0.contains_key(&id)
+    }
+
+    /// What the last probe found. The replica may only be slow.
+    pub fn suspect(&self, id: PartitionId, host: &str) -> Option<Stuck> {
+        self.0.get(&id)?.stuck.get(host).copied()
+    }
+
+    /// A replica is suspect, and not stuck yet.
+    pub fn is_in_doubt(&self, id: PartitionId) -> bool {
+        self.0.get(&id).is_some_and(|it| it.stuck().count() < it.stuck.len())
+    }
+
+    pub fn has_suspect_on(&self, host: &str) -> bool {
+        self.0.values().any(|it| it.stuck.contains_key(host))
+    }
+
+    pub fn stuck(&self, id: PartitionId, host: &str) -> Option<Stuck> {
+        self.stuck_in(id).find_map(|(addr, it)| (addr == host).then_some(it))
+    }
+
+    pub fn stuck_in(&self, id: PartitionId) -> impl Iterator<Item = (&str, Stuck)> {
+        self.0.get(&id).into_iter().flat_map(Faults::stuck)
+    }
+
+    pub fn all_stuck(&self) -> impl Iterator<Item = (PartitionId, &str, Stuck)> {
+        self.0.iter().flat_map(|(id, it)| it.stuck().map(|(host, stuck)| (*id, host, stuck)))
+    }
+
+    pub fn failure(&self, id: PartitionId) -> Option<&Failure> {
+        self.0.get(&id)?.failure()
+    }
+
+    pub fn all_failing(&self) -> impl Iterator<Item = (PartitionId, &Failure)> {
+        self.0.iter().filter_map(|(id, it)| Some((*id, it.failure()?)))
+    }
+
+    /// Takes in a probe. A move stops replicas and elections on purpose, so during one a probe adds no fault.
+    pub fn note(&mut self, state: &State, id: PartitionId, seen: Seen, now: Duration) {
+        let (mut faults, is_moving) =
+            (self.0.remove(&id).unwrap_or_default(), is_moving(state, id));
+        for (host, response) in seen.hosts {
+            let known = faults.stuck.remove(&host);
+            let stuck = after(known, response, now).filter(|_| known.is_some() || !is_moving);
+            faults.stuck.extend(stuck.map(|it| (host, it)));
+        }
+        let since = faults.failure.as_ref().map_or(now, |it| it.since);
+        faults.failure =
+            seen.failure.filter(|_| !is_moving).map(|why| Failure { since, seen: now, why });
+        self.0.extend((!faults.is_empty()).then_some((id, faults)));
+    }
+
+    pub fn set_expendable(&mut self, id: PartitionId, host: &str) {
+        if let Some(stuck) = self.0.get_mut(&id).and_then(|it| it.stuck.get_mut(host)) {
+            stuck.is_expendable = true;
+        }
+    }
+
+    pub fn forget(&mut self, id: PartitionId) {
+        self.0.remove(&id);
+    }
+
+    /// Forgets the replicas that have left: their nodes may get new ones.
+    pub fn prune(&mut self, state: &State) {
+        for (id, faults) in &self.0.clone() {
+            let dp = state.data_partitions.get(id).filter(|it| !it.is_discard);
+            let stays = |host: &String| dp.is_some_and(|dp| dp.has_host(host));
+            if dp.is_some() && faults.stuck.keys().all(stays) {
+                continue;
+            }
+            let mut left = self.0.remove(id).filter(|_| dp.is_some()).unwrap_or_default();
+            left.stuck.retain(|host, _| stays(host));
+            self.0.extend((!left.is_empty()).then_some((*id, left)));
+        }
+    }
+}
+
+/// A move may have changed the raft group. One that a Go master began may have done so while it is queued.
+pub fn is_moving(state: &State, id: PartitionId) -> bool {
+    let mv = state.moves.get(&(PartitionKind::Data, id));
+    mv.is_some_and(|it| it.phase != Phase::Waiting || it.actor == ADOPTED)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data_partition::assess;
+    use crate::life::Life;
+    use crate::model::{DataPartition, PartitionStatus};
+    use crate::partition::life;
+    use crate::volume::Facts;
+    use crate::world::World;
+
+    fn see(world: &mut World, dp: &DataPartition, secs: u64, response: Option<Response>) {
+        world.pass(secs);
+        world.hear_data_partitions(&[dp]);
+        let seen = Seen {
+            hosts: Vec::from_iter(response.map(|it| (dp.hosts[2].clone(), it))),
+            failure: None,
+        };
+        let now = world.view().now;
+        world.reports.probed.note(&world.state, dp.partition_id, seen, now);
+    }
+
+    #[test]
+    fn a_stuck_replica_is_down_but_takes_appends() {
+        let (mut world, volume, dp) = World::with_data_partition(3);
+        let mut after = |secs, response| {
+            see(&mut world, &dp, secs, response);
+            let cluster = world.view();
+            let seen = assess(&cluster, &dp, &Facts::of(&cluster, &volume));
+            assert_eq!(seen.status, PartitionStatus::READ_WRITE);
+            (life(&cluster, &dp, &dp.hosts[2]), seen.live)
+        };
+        let lags = Some(Response::Lags(Sign::CutOff));
+        assert_eq!(after(600, lags), (Life::Live, 3));
+        assert_eq!(after(14, lags), (Life::Live, 3));
+        assert_eq!(after(1, None), (Life::Live, 3), "that probe has not seen it");
+        assert_eq!(after(0, lags), (Life::Dead, 2));
+        assert_eq!(after(1, Some(Response::HasStopped(false))), (Life::Dead, 2));
+        assert_eq!(after(1, Some(Response::Applies)), (Life::Live, 3));
+        assert_eq!(after(60, lags), (Life::Live, 3));
+    }
+
+    #[test]
+    fn a_replica_that_has_left_is_forgotten() {
+        let (mut world, _, mut dp) = World::with_data_partition(3);
+        see(&mut world, &dp, 0, Some(Response::HasStopped(true)));
+        world.reports.probed.prune(&world.state);
+        assert!(world.reports.probed.has_faults(dp.partition_id));
+        dp.hosts.truncate(2);
+        world.put(dp);
+        world.reports.probed.prune(&world.state);
+        assert!(world.reports.probed.is_empty());
+    }
+}
