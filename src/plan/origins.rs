@@ -7,7 +7,7 @@ use crate::copies::is_inherited;
 use crate::limits;
 use crate::model::{DataPartition, Ending, PartitionKind, Task};
 use crate::mutants::mutant;
-use crate::overdue::{Overdue, Restart, has_copied};
+use crate::overdue::{Overdue, Restart, SAFE_AFTER_SECS, has_copied};
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,6 +38,8 @@ pub struct Origins {
     knows_all_moves: bool,
     /// No scrub has followed a takeover or an adoption yet.
     has_unknown_past: bool,
+    /// The hosts whose last restart a scrub has followed, which has found no difference.
+    scrubbed: BTreeSet<String>,
     /// A copy has not been compared with all other replicas.
     pub has_copy: bool,
     /// The restarts of several hosts since the last scrub. A later copy counts as one of those hosts: it may have
@@ -57,7 +59,12 @@ impl Origins {
             all
         };
         let joint = overdue.restarts(id).filter(|it| it.nodes.len() > 1 && it.count(dp) > 0);
+        let is_scrubbed = |host: &&String| {
+            !state.damage.contains_key(&id)
+                && overdue.restarts(id).all(|it| !it.nodes.contains(*host))
+        };
         Self {
+            scrubbed: dp.hosts.iter().filter(is_scrubbed).cloned().collect(),
             hosts: dp.peers.iter().map(|it| it.addr.clone()).collect(),
             knows_all_moves: state.past_moves.len() < limits::moves_remembered()
                 && !is_inherited(state, id),
@@ -141,8 +148,12 @@ impl Origins {
     /// bypasses a new host, which then copies that part from another replica, with any damage in it.
     fn was_repaired(&self, host: &String, files: &Files) -> bool {
         let Some(own) = files.get(host).filter(|it| !it.is_tiny) else { return false };
+        // After a restart, a node lists the time of the last overwrite. But the scrub has then read that extent.
+        let was_compared = self.scrubbed.contains(host)
+            && (1..SAFE_AFTER_SECS).contains(&own.node_started.saturating_sub(own.modified));
         let has_caught_up = |other: &File| {
-            own.modified > other.modified.saturating_add(REPAIRED_AFTER_SECS)
+            !was_compared
+                && own.modified > other.modified.saturating_add(REPAIRED_AFTER_SECS)
                 && Some(own.modified) > self.copied_at(host)
         };
         files.values().any(|other| own.bytes < other.bytes || has_caught_up(other))
