@@ -76,7 +76,7 @@ enum Command {
     /// List what has happened: outages, elections, moves, findings, brakes and requests.
     #[command(after_help = example!("events --since 2h --about 10.0.1.7", "events --watch"))]
     Events(events::Events),
-    /// List the files that a partition, the loss of nodes or scrub findings affect. Exits 1 if the list is incomplete.
+    /// List the files that a partition, the loss of nodes, a power cut or scrub findings affect. Exits 1 if the list is incomplete.
     #[command(after_help = example!("files --findings", "files --partition 12", "files --node 10.0.1.7 --volume photos"))]
     Files(files::Files),
     /// Show the busiest volumes, data partitions and disks, in operations per second.
@@ -149,7 +149,7 @@ pub async fn run(ctl: &Ctl) -> Outcome {
         Command::Status(it) => it.run(ctl).await,
         Command::Diagnose(it) => it.run(ctl).await,
         Command::Events(it) => output::while_read(it.run(ctl)).await,
-        Command::Files(it) => output::while_read(it.run(ctl)).await,
+        Command::Files(it) => it.run(ctl).await,
         Command::Top(it) => it.run(ctl).await,
         Command::Zone(it) => it.run(ctl).await,
         Command::User(it) => it.run(ctl).await,

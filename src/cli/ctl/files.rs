@@ -1,18 +1,23 @@
 //! `cfs-master ctl files`. No index leads from an extent to its file, so it walks the affected volumes.
 
+mod copies;
 mod search;
 #[cfg(test)]
 mod tests;
+mod versions;
 
 use super::namespace::{Namespace, Pace};
-use super::output::{note, word};
+use super::output::{note, while_read, word};
 use super::request::to;
 use super::{Ctl, Outcome, node};
+use cfs_master::env::tokio::production;
 use cfs_master::features::status::views::{PartitionList, PartitionRow, VolumeRow};
+use cfs_master::go::Time;
 use cfs_master::quorum::Quorum;
 use cfs_master::view::units::count;
 use cfs_master::wire::reply::{inert, printable};
 use clap::{ArgGroup, Args};
+use futures::stream::{self, StreamExt};
 use search::{Effect, Wanted};
 use serde::Deserialize;
 use serde_json::json;
@@ -20,15 +25,19 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 const PARTITIONS_A_REQUEST: usize = 10_000;
+const LISTINGS_IN_FLIGHT: usize = 8;
 
 #[derive(Args)]
 #[command(group = ArgGroup::new("cause").required(true))]
+#[command(subcommand_negates_reqs = true, args_conflicts_with_subcommands = true)]
 pub struct Files {
+    #[command(subcommand)]
+    command: Option<versions::Command>,
     /// The files with bytes in this data partition.
     #[arg(long, value_name = "ID", group = "cause")]
     partition: Option<u64>,
     /// The ID is that of a meta partition.
-    #[arg(long, conflicts_with_all = ["node", "findings"])]
+    #[arg(long, conflicts_with_all = ["node", "findings", "at_risk_since"])]
     meta: bool,
     /// The files that are degraded, unavailable or lost without these nodes, also rack=[ZONE/]NAME or zone=NAME.
     /// Repeat it, or use commas.
@@ -37,6 +46,9 @@ pub struct Files {
     /// The files with bytes that a scrub found to differ between replicas.
     #[arg(long, group = "cause")]
     findings: bool,
+    /// The files that a power cut after this time, such as 2027-01-09T15:20:00Z, may have cost writes.
+    #[arg(long, value_name = "TIME", group = "cause", value_parser = time)]
+    at_risk_since: Option<u64>,
     /// Search this volume only.
     #[arg(long)]
     volume: Option<String>,
@@ -66,6 +78,13 @@ struct Finding {
 
 impl Files {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
+        match &self.command {
+            Some(it) => it.run(ctl).await,
+            None => while_read(self.list(ctl)).await,
+        }
+    }
+
+    async fn list(&self, ctl: &Ctl) -> Outcome {
         let (mut volumes, mut is_complete) = self.wanted(ctl).await?;
         if let Some(name) = &self.volume {
             ctl.read::<VolumeRow>(to("/status/volume").with("name", name)).await?;
@@ -121,6 +140,9 @@ impl Files {
             }
             return Ok((all, findings.len() == finding_count));
         }
+        if let Some(since) = self.at_risk_since {
+            return self.at_risk(ctl, since).await;
+        }
         let mut add = |it: PartitionRow, effect| {
             let wanted = all.entry(it.volume).or_default();
             if it.kind == "meta" { &mut wanted.meta } else { &mut wanted.data }
@@ -134,36 +156,86 @@ impl Files {
         }
         let nodes = node::addresses(ctl, &self.node).await?;
         for node in &nodes {
-            for offset in (0..).step_by(PARTITIONS_A_REQUEST) {
-                let request =
-                    to("/status/partitions?sort=id").with("node", node).with("offset", offset);
-                let list: PartitionList =
-                    ctl.read(request.with("count", PARTITIONS_A_REQUEST)).await?;
-                for it in list.partitions {
-                    let effect = without(&it, &nodes);
-                    add(it, effect);
-                }
-                if offset + PARTITIONS_A_REQUEST >= list.count {
-                    break;
-                }
+            for it in partitions(ctl, Some(("node", node))).await? {
+                let effect = without(&it, &nodes);
+                add(it, effect);
             }
         }
         Ok((all, true))
     }
+
+    async fn at_risk(
+        &self,
+        ctl: &Ctl,
+        since: u64,
+    ) -> Result<(BTreeMap<String, Wanted>, bool), String> {
+        let (mut all, mut is_complete) = (BTreeMap::<String, Wanted>::new(), true);
+        let rows = partitions(ctl, self.volume.as_ref().map(|it| ("volume", it))).await?;
+        let ask = async |it: PartitionRow| {
+            let request = to("/scrub/atRisk").with("id", it.id).with("since", since);
+            (ctl.read::<Vec<u64>>(request).await, it)
+        };
+        let data = rows.into_iter().filter(|it| it.kind != "meta");
+        let mut each = stream::iter(data).map(ask).buffered(LISTINGS_IN_FLIGHT);
+        while let Some((extents, it)) = each.next().await {
+            match extents {
+                Ok(extents) if extents.is_empty() => {}
+                Ok(extents) => {
+                    let written = &mut all.entry(it.volume).or_default().written;
+                    written.extend(extents.into_iter().map(|extent| (it.id, extent)));
+                }
+                Err(why) => {
+                    note(&format!("Partition {} is not searched: {}", it.id, printable(&why.text)));
+                    is_complete = false;
+                }
+            }
+        }
+        Ok((all, is_complete))
+    }
+}
+
+/// Unix seconds.
+fn time(text: &str) -> Result<u64, String> {
+    let time =
+        Time::parse(text.trim()).map_err(|_| "expected a time such as 2027-01-09T15:20:00Z")?;
+    let secs = Some(time.unix_secs()).filter(|it| *it <= production().wall().secs());
+    Ok(secs.ok_or("that is in the future; Z stands for UTC")?.max(0).unsigned_abs())
+}
+
+/// All, or those of a node or volume.
+async fn partitions(
+    ctl: &Ctl,
+    of: Option<(&'static str, &String)>,
+) -> Result<Vec<PartitionRow>, String> {
+    let mut all = Vec::new();
+    for offset in (0..).step_by(PARTITIONS_A_REQUEST) {
+        let request = to("/status/partitions?sort=id").with("offset", offset);
+        let request = of.into_iter().fold(request, |it, (name, value)| it.with(name, value));
+        let list: PartitionList = ctl.read(request.with("count", PARTITIONS_A_REQUEST)).await?;
+        all.extend(list.partitions);
+        if offset + PARTITIONS_A_REQUEST >= list.count {
+            break;
+        }
+    }
+    Ok(all)
 }
 
 /// What becomes of a partition. Other nodes that are down may return, so their replicas are not lost.
 fn without(partition: &PartitionRow, nodes: &[String]) -> Effect {
-    let others = |but: [&str; 3]| {
+    let others = |but: &[&str]| {
         partition
             .replicas
             .iter()
             .filter(|it| !nodes.contains(&it.node) && !but.contains(&&*it.state))
             .count()
     };
-    match Quorum::new(others(["down", "missing", "unavailable"]), partition.replicas.len()).holds()
+    match Quorum::new(
+        others(&["down", "missing", "unavailable", "stuck"]),
+        partition.replicas.len(),
+    )
+    .holds()
     {
-        _ if others(["copying", "missing", "damaged"]) == 0 => Effect::Lost,
+        _ if others(&["copying", "missing", "damaged"]) == 0 => Effect::Lost,
         true => Effect::Degraded,
         false => Effect::Unavailable,
     }

@@ -23,6 +23,7 @@ from . import (
     scrub,
     tenants,
     traffic,
+    versions,
 )
 
 YOUNG = Layout("young", 1, 100 * MIB)
@@ -32,6 +33,8 @@ META = Layout("meta", 1, 2 * MIB)
 LEADER = Layout("leader", 1, 16 * MIB)
 ROLLING = Layout("rolling", 1, 16 * MIB)
 SCRUB = Layout("scrub", 8, 8 * MIB)
+SMALL = Layout("small", 6, 64 << 10)
+VERSIONS = Layout("versions", 1, 3 * MIB)
 SINGLE = Layout("single", 1, 50 * MIB, replicas=1)
 PILOTED = Layout("piloted", 1, 100 * MIB, aged=True)
 LARGE = Layout("large", 1, 1100 * MIB, aged=True)
@@ -61,6 +64,8 @@ CASES = [
     Case("scrub-writes", "no false alarm under writes", SCRUB, scrub.no_false_alarm, False),
     Case("scrub-flipped", "find and repair flipped bytes", SCRUB, scrub.flipped_bytes, False),
     Case("undo", "restore a removed replica from its backup", SCRUB, scrub.restored_backup, False),
+    Case("versions", "keep one version of a file", VERSIONS, versions.export_and_keep, False),
+    Case("versions-small", "the same for a small file", SMALL, versions.export_and_keep, False),
     Case("scrub-meta", "find an inode that a replica lacks", META, meta_scrub.lost_inode, False),
     Case("quota", "a quota set by ctl stops a client", LEADER, tenants.quota, False),
     Case("held-reports", "new mounts write without reports", LEADER, overload.held_reports, False),

@@ -5,7 +5,8 @@ use cfs_master::wire::opcode::Opcode;
 use futures::stream::{self, StreamExt};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 const REQUESTS_IN_FLIGHT: usize = 16;
 
@@ -14,6 +15,8 @@ const REQUESTS_IN_FLIGHT: usize = 16;
 #[serde(rename_all = "lowercase")]
 pub enum Effect {
     Stored,
+    /// It has bytes in an extent that was written since some time. Small files share extents.
+    Written,
     Degraded,
     Unavailable,
     Lost,
@@ -29,20 +32,45 @@ pub struct Wanted {
     pub meta: BTreeMap<u64, Effect>,
     /// The offsets of findings, by partition and extent.
     pub extents: BTreeMap<(u64, u64), Vec<u64>>,
+    /// By partition and extent.
+    pub written: BTreeSet<(u64, u64)>,
 }
 
+/// Where the bytes of a file are.
 #[derive(Deserialize)]
-struct Extents {
-    eks: Option<Vec<Key>>,
+pub struct Extents {
+    #[serde(rename = "sz", default)]
+    pub size: u64,
+    pub eks: Option<Vec<Key>>,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Key {
-    partition_id: u64,
-    extent_id: u64,
-    extent_offset: u64,
-    size: u64,
+impl Extents {
+    /// `None`: the file does not exist.
+    pub async fn of(namespace: &Namespace, inode: u64) -> Result<Option<Self>, String> {
+        // Without `inner` the meta node would update the file's access time.
+        namespace.call(Opcode::META_EXTENTS_LIST, inode, json!({"ino": inode, "inner": true})).await
+    }
+}
+
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Key {
+    pub file_offset: u64,
+    pub partition_id: u64,
+    pub extent_id: u64,
+    pub extent_offset: u64,
+    pub size: u64,
+}
+
+impl Key {
+    pub fn part(self, range: Range<u64>) -> Self {
+        Self {
+            file_offset: self.file_offset + range.start,
+            extent_offset: self.extent_offset + range.start,
+            size: range.end - range.start,
+            ..self
+        }
+    }
 }
 
 impl Wanted {
@@ -111,13 +139,12 @@ impl Wanted {
             .filter_map(|it| self.meta.get(&namespace.partition_of(*it).id))
             .max()
             .copied();
-        if !entry.is_file() || (self.data.is_empty() && self.extents.is_empty()) {
+        if !entry.is_file()
+            || (self.data.is_empty() && self.extents.is_empty() && self.written.is_empty())
+        {
             return Ok(of_meta);
         }
-        // Without `inner` the meta node would update the file's access time.
-        let listed: Option<Extents> = namespace
-            .call(Opcode::META_EXTENTS_LIST, entry.ino, json!({"ino": entry.ino, "inner": true}))
-            .await?;
+        let listed = Extents::of(namespace, entry.ino).await?;
         Ok(listed
             .and_then(|it| it.eks)
             .iter()
@@ -132,6 +159,8 @@ impl Wanted {
         let reached = offsets.filter(|it| **it < key.extent_offset.saturating_add(key.size));
         let found = reached
             .map(|it| if *it < key.extent_offset { Effect::Suspect } else { Effect::Differs });
-        found.chain(self.data.get(&key.partition_id).copied()).max()
+        let written =
+            self.written.contains(&(key.partition_id, key.extent_id)).then_some(Effect::Written);
+        found.chain(written).chain(self.data.get(&key.partition_id).copied()).max()
     }
 }

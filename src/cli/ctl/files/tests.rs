@@ -70,6 +70,8 @@ async fn each_affected_path_is_listed_once_although_a_meta_node_is_down() {
         found(Wanted { meta: [(2, Effect::Lost)].into(), ..Wanted::default() }).await,
         [("/d/2499".into(), Effect::Lost)]
     );
+    assert_eq!(found(Wanted { written: [(9, 3)].into(), ..Wanted::default() }).await.len(), 2_499);
+    assert_eq!(found(Wanted { written: [(9, 4)].into(), ..Wanted::default() }).await, []);
     // The last file's inode is in partition 2, and no other name.
     let cut_off =
         found(Wanted { meta: [(1, Effect::Unavailable)].into(), ..Wanted::default() }).await;

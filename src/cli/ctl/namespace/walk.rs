@@ -55,6 +55,14 @@ impl Namespace {
         }
         Ok(inode)
     }
+
+    /// The inode of a regular file.
+    pub async fn find_file(&self, path: &str) -> Result<u64, String> {
+        let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
+        let listed = self.list(self.find(directory).await?, name, 1).await?;
+        let found = listed.into_iter().find(|it| it.name == name && it.is_file());
+        Ok(found.ok_or_else(|| format!("volume {} has no file {path:?}", self.volume))?.ino)
+    }
 }
 
 /// Some entries of one directory.
