@@ -107,8 +107,8 @@ class Cluster:
             process.kill()
             process.wait()
 
-    def mount(self, volume: str, name: str = "") -> Path:
-        """`name` tells a second client of the volume from the first."""
+    def mount(self, volume: str, name: str = "", *, within_s: float = 90, **keys: Json) -> Path:
+        """`name` tells a second client of the volume from the first. `keys` configure it."""
         name = name or volume
         point = self.directory(name) / "mnt"
         point.mkdir(parents=True, exist_ok=True)
@@ -122,9 +122,11 @@ class Cluster:
             "logLevel": "warn",
             "profPort": str(17600 + self.mount_count),
         }
-        self._spawn(name, self.programs.cubefs / "cfs-client", config)
+        self._spawn(name, self.programs.cubefs / "cfs-client", config | keys)
         mounts = Path("/proc/mounts")
-        wait_for(f"the mount of {volume}", lambda: f" {point} " in mounts.read_text(), 90, 0.2)
+        wait_for(
+            f"the mount of {volume}", lambda: f" {point} " in mounts.read_text(), within_s, 0.2
+        )
         return point
 
     def unmount(self, volume: str) -> None:

@@ -1,22 +1,19 @@
 """One master or storage node, and its disks."""
 
-import fcntl
 import json
-import os
 import signal
-import struct
 import subprocess
 import time
 from pathlib import Path
 
 from ..api import Json
+from ..images import shut_down
 from ..processes import GIB, Programs
 
 DISK_GIB = 400
 PORTS = {"master": 17010, "meta": 17210, "data": 17310}
 FIRST_SERIAL = {"master": 0, "meta": 10, "data": 100}
 MASTERS = [f"127.0.1.{number}:17010" for number in (1, 2, 3)]
-EXT4_SHUTDOWN, NO_FLUSH = 0x8004587D, 2
 # An outage this long may be healed: the autopilot waits a minute.
 HEALED_AFTER_S = 55
 
@@ -88,9 +85,7 @@ class Node:
 
     def break_disk(self, disk: Path) -> None:
         """Every access fails with EIO from now on."""
-        descriptor = os.open(disk, os.O_RDONLY)
-        fcntl.ioctl(descriptor, EXT4_SHUTDOWN, struct.pack("I", NO_FLUSH))
-        os.close(descriptor)
+        shut_down(disk)
         self.broken.add(disk)
 
     def replicas(self, partition: int | str = "*") -> list[Path]:

@@ -1,0 +1,1 @@
+"""Real power cuts under overwrites and creations."""
