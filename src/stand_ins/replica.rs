@@ -33,6 +33,8 @@ const OPEN_FOR: i64 = 1_800 * SECOND;
 pub(crate) const FIRST_EXTENT: u64 = 1_025;
 /// Its pages in random worlds. Otherwise it has two.
 const VARIED_PAGES: u64 = 16;
+/// Partitions with higher numbers begin empty. A cold start probes all, and the contents of 100,000 exceed a machine's memory.
+const LAST_USED: u64 = 5_000;
 
 pub type Extents = BTreeMap<u64, Extent>;
 
@@ -256,7 +258,7 @@ impl Replica {
 
 impl State {
     pub fn group(&mut self, pid: u64) -> &mut Group {
-        let (now, is_used) = (self.now, self.repairs);
+        let (now, is_used) = (self.now, self.repairs && pid <= LAST_USED);
         let pages = if self.varies { VARIED_PAGES } else { 2 };
         self.groups.entry(pid).or_insert_with(|| match is_used {
             true => Group::used(pid, pages, now),
