@@ -6,10 +6,10 @@ With an even seed, the mounts share a machine with a data node and a master.
 import argparse
 import os
 import random
-import sys
 import time
 from pathlib import Path
 
+from ..command import main
 from ..processes import Programs
 from ..verdict import Failure, Problems, say
 from .procedures import PROCEDURES, upgrade_in_drains
@@ -71,19 +71,5 @@ def run(root: Path, options: argparse.Namespace) -> None:
     problems.conclude()
 
 
-def main(words: list[str]) -> int:
-    options = parse(words[words.index("planned") + 1 :] if "planned" in words else words)
-    if words[0] == "run":
-        try:
-            run(Path(words[1]), options)
-        except Failure as error:
-            print(f"planned: FAILED: {error}")
-            return 1
-        print("planned: passed")
-    return 0
-
-
 if __name__ == "__main__":
-    status = main(sys.argv[1:])
-    sys.stdout.flush()
-    os._exit(status)  # An operation may hang. The PID namespace ends with this process.
+    main("planned", parse, run)

@@ -7,12 +7,12 @@ and `health` may not be OK while a client fails. Needs loop devices and mkfs.ext
 import argparse
 import os
 import random
-import sys
 import time
 from pathlib import Path
 
+from ..command import main
 from ..processes import OWNER, Programs
-from ..verdict import Failure, Problems, say
+from ..verdict import Problems, say
 from . import clients
 from .cut import VOLUME, Cut
 from .site import SERVERS, Site
@@ -67,19 +67,5 @@ def run(root: Path, options: argparse.Namespace) -> None:
     problems.conclude()
 
 
-def main(words: list[str]) -> int:
-    options = parse(words[words.index("power") + 1 :] if "power" in words else words)
-    if words[0] == "run":
-        try:
-            run(Path(words[1]), options)
-        except Failure as error:
-            print(f"power: FAILED: {error}")
-            return 1
-        print("power: passed")
-    return 0
-
-
 if __name__ == "__main__":
-    status = main(sys.argv[1:])
-    sys.stdout.flush()
-    os._exit(status)  # An operation may hang. The PID namespace ends with this process.
+    main("power", parse, run)
