@@ -164,7 +164,7 @@ pub struct Round {
     name: &'static str,
     every: Duration,
     run: RoundFn,
-    /// It changes what nodes hold. It rests while the records are those of a backup, and in standby.
+    /// It changes what nodes hold, so it rests while the master [leaves them alone](Master::leaves_nodes_alone).
     changes_nodes: bool,
     has_own_thread: bool,
 }
@@ -325,8 +325,7 @@ impl LeaderTasks {
                 let _lasting = lasting;
                 loop {
                     let began = m.env.now();
-                    let rests =
-                        round.changes_nodes && (m.is_restored() || m.standby.reason().is_some());
+                    let rests = round.changes_nodes && m.leaves_nodes_alone();
                     // While this master is stalled, another one may lead.
                     if m.standstill().is_none() && !rests {
                         (round.run)(&m, term).await;

@@ -166,6 +166,11 @@ impl Master {
         self.state().restored.is_some()
     }
 
+    /// It changes nothing on nodes while the records are those of a backup, and in standby.
+    pub(crate) fn leaves_nodes_alone(&self) -> bool {
+        self.is_restored() || self.standby.reason().is_some()
+    }
+
     /// A snapshot of the leader is replacing the state right now.
     pub fn is_installing(&self) -> bool {
         self.published.is_installing()

@@ -95,8 +95,7 @@ async fn record_power_loss(master: &Master) {
 /// Probes the partitions that have to do without these nodes.
 pub(crate) async fn before_stop(master: &Master, stopping: &[&str]) {
     let may_write = master.mirror.get().is_none()
-        && !master.is_restored()
-        && master.standby.reason().is_none()
+        && !master.leaves_nodes_alone()
         && !mutant!("a stop is approved without a probe");
     let Some(term) = master.ready_term().filter(|_| may_write) else { return };
     let (moment, reports, now) = (master.moment(), master.reports(), master.env.now());
