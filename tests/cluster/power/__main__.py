@@ -1,4 +1,5 @@
 """Cuts the power at random moments: of all machines, and of a random set in turn. Nobody helps.
+An even seed begins with all machines.
 
 Afterwards every file must take writes within 10 minutes, none of those may be lost or read stale,
 and `health` may not be OK while a client fails. Needs loop devices and mkfs.ext4.
@@ -17,8 +18,10 @@ from . import clients
 from .cut import VOLUME, Cut
 from .site import SERVERS, Site
 
-# A data node truncates its raft logs this often, from 10 minutes after its start.
-TRUNCATES_EVERY_S = 60
+# 10 minutes after its start, a meta node stores its second snapshots, and a data node begins to
+# truncate its raft logs every minute. A cut comes within this time.
+STRIKES_WITHIN_S = 120
+WRITES_BEFORE_S = 75
 HEADING = (
     "machines | writable after, s | lost before the cut | lost while starting | lost afterwards"
     " | stale reads | logs repaired by hand"
@@ -32,7 +35,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument(
         "--warm",
         type=int,
-        default=660,
+        default=600,
         help="seconds from a start to the next cut; below 600, no raft log is truncated",
     )
     return parser.parse_args(words)
@@ -49,12 +52,12 @@ def run(root: Path, options: argparse.Namespace) -> None:
     clients.fill(site.mount(VOLUME))
     site.unmount(VOLUME)
     for number in range(options.cuts):
+        time.sleep(max(0, started_at + options.warm - WRITES_BEFORE_S - time.time()))
         writers = clients.Writers(site.mount(VOLUME), root / "journal")
-        moment = max(time.time() + TRUNCATES_EVERY_S, started_at + options.warm)
-        time.sleep(moment - time.time() + draw.uniform(0, TRUNCATES_EVERY_S))
+        time.sleep(WRITES_BEFORE_S + draw.uniform(0, STRIKES_WITHIN_S))
         site.require_alive()
         some = sorted(draw.sample(SERVERS, draw.randrange(2, len(SERVERS))), key=SERVERS.index)
-        cut = Cut(site, some if number % 2 else SERVERS, writers, problems)
+        cut = Cut(site, some if (options.seed + number) % 2 else SERVERS, writers, problems)
         say(f"cut {number + 1}: {'all machines' if cut.victims == SERVERS else cut.victims}")
         cut.strike(draw)
         started_at = time.time()

@@ -16,7 +16,7 @@ PAGE = 4096
 FILES, PAGES = 16, 1024
 # Files begin in extents that they share with others.
 START = 1 << 20
-PAUSE_S = 0.25
+PAUSE_S = 0.5
 CREATIONS = -1
 
 
