@@ -106,6 +106,9 @@ pub const ROUNDS: &[Round] = &[
     Round::changing("damaged replicas", SCRUB_INTERVAL, |master, term| {
         Box::pin(scrub::run::findings::act(master, term))
     }),
+    Round::changing("unused bytes", RESTARTS_INTERVAL, |master, term| {
+        Box::pin(scrub::run::unused::round(master, term))
+    }),
     Round::changing("version strategies", VERSION_STRATEGY_INTERVAL, |master, term| {
         Box::pin(versions::run::follow_strategies(master, term))
     }),

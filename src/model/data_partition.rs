@@ -67,6 +67,17 @@ record! {
         decommission_type: DecommissionType = "DecommissionType";
         restore_replica: RestoreReplica = "RestoreReplica";
         media_type: MediaType = "MediaType";
+        stale: Option<Box<Stale>> = "stale", unless Option::is_none;
+    }
+}
+
+record! {
+    /// Ours: a replica takes no part in raft.
+    pub struct Stale {
+        /// Those that have also missed overwrites. Clients are not told of them.
+        hosts: Vec<String> = "hosts";
+        /// The fence stops the appends that would bypass them, not the repairing flag.
+        is_fenced: bool = "is-fenced";
     }
 }
 
@@ -110,6 +121,10 @@ fn never_moved(mut partition: DataPartition) -> DataPartition {
 }
 
 impl DataPartition {
+    pub fn stale_hosts(&self) -> &[String] {
+        self.stale.as_ref().map_or(&[], |it| &it.hosts)
+    }
+
     /// Counts its hosts as regular replicas, as far as its volume wants them.
     pub fn raise_replica_num(&mut self, wanted: u8) {
         let hosts = u8::try_from(self.hosts.len()).unwrap_or(u8::MAX);

@@ -49,7 +49,7 @@ pub use codes::{
     VolumeStatus, VolumeType,
 };
 pub use counter::{Counter, CounterValue};
-pub use data_partition::{DataPartition, DecommissionStatusRecord, NEVER, ReplicaDisk};
+pub use data_partition::{DataPartition, DecommissionStatusRecord, NEVER, ReplicaDisk, Stale};
 pub use flash::{FlashGroup, FlashNode, FlashTask, FlashTaskConfig, FlashTaskStatistics};
 pub use interned::InternedList;
 pub use key::{Key, PartitionKey, PartitionKind};

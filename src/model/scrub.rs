@@ -96,6 +96,9 @@ pub struct Finding {
     pub nodes: Vec<String>,
     /// It is certain that their replicas are the damaged ones.
     pub certain: bool,
+    /// If not: the hosts that have probably lost the write with their power. Clients are not told of them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub suspects: Vec<String>,
 }
 
 record! {
@@ -117,7 +120,10 @@ impl Damage {
 
     /// The node has lost its replica.
     pub fn forget(&mut self, addr: &str) {
-        self.findings.iter_mut().for_each(|finding| finding.nodes.retain(|node| node != addr));
+        for finding in &mut self.findings {
+            finding.nodes.retain(|node| node != addr);
+            finding.suspects.retain(|node| node != addr);
+        }
         self.findings.retain(|finding| !finding.nodes.is_empty());
         self.repairs.retain(|node| node != addr);
     }

@@ -24,6 +24,7 @@ pub(crate) mod ping;
 pub(crate) mod pool;
 pub(crate) mod queue;
 pub mod read;
+pub mod write;
 
 pub(crate) use client::Contact;
 pub use client::{CallError, NodeClient, Shared, encode, new_task};

@@ -4,7 +4,7 @@
 //! leader has not heard is not known to lack anything: work asks again at each step.
 
 use crate::cluster::Cluster;
-use crate::model::PartitionKind;
+use crate::model::{MetaPartition, PartitionKind};
 use crate::partition::Partition;
 use crate::reports::Reports;
 use crate::wire::release::Release;
@@ -121,6 +121,24 @@ pub(crate) fn may_copy_among<'a>(
         true => REPAIRING_FLAG.require(cluster.reports, hosts),
         false => Ok(()),
     }
+}
+
+/// May the replicas on these hosts drop a raft member without a quorum?
+///
+/// # Errors
+/// One is older than v3.6.0, which shows in its report.
+pub fn may_force_meta(
+    reports: &Reports,
+    mp: &MetaPartition,
+    hosts: &[String],
+) -> Result<(), ApiError> {
+    let is_old = |host: &&String| {
+        mp.replica(reports, host).is_none_or(|it| it.contents.store_mode.is_none())
+    };
+    hosts.iter().find(is_old).map_or(Ok(()), |host| {
+        let why = "changing the members of a meta partition without a quorum";
+        Err(ApiError::internal(format!("{why} needs CubeFS v3.6.0 or later: upgrade {host}")))
+    })
 }
 
 /// May `to` get a replica of a partition with these hosts?

@@ -52,7 +52,7 @@ pub fn is_complete(state: &State, key: PartitionKey, addr: &str) -> bool {
 }
 
 /// A finding of the scrubber, for operators.
-pub fn describe(Finding { extent, offset, kind, nodes, certain }: &Finding) -> String {
+pub fn describe(Finding { extent, offset, kind, nodes, certain, suspects }: &Finding) -> String {
     let what = match (kind, offset) {
         (FindingKind::Missing, 0) => "is missing".to_owned(),
         (FindingKind::Missing, _) => format!("is missing from offset {offset}"),
@@ -63,7 +63,11 @@ pub fn describe(Finding { extent, offset, kind, nodes, certain }: &Finding) -> S
         (_, FindingKind::Missing) => "; it is unclear whether a file still uses it",
         (_, FindingKind::Differs) => "; it is unclear which replica is correct",
     };
-    format!("extent {extent} {what} on {}{doubt}", nodes.join(" and "))
+    let hidden = match suspects.join(" and ") {
+        none if none.is_empty() => none,
+        hosts => format!(", but clients are kept from {hosts}, which restarted"),
+    };
+    format!("extent {extent} {what} on {}{doubt}{hidden}", nodes.join(" and "))
 }
 
 /// The finding names every old host but this one.
@@ -92,12 +96,27 @@ pub fn holds_only_right_version(state: &State, dp: &DataPartition, addr: &str) -
     findings(state, dp).any(|it| it.certain && names_all_others(state, dp, addr, it))
 }
 
-/// Clients are not told of this condemned replica while a complete one is up.
-fn is_hidden(state: &State, dp: &DataPartition, addr: &str) -> bool {
+/// The replica probably has old bytes. That is enough to keep clients from it, which can be undone.
+fn is_suspected(state: &State, dp: &DataPartition, addr: &str) -> bool {
+    let suspects = findings(state, dp).flat_map(|it| &it.suspects);
+    dp.stale_hosts().iter().chain(suspects).any(|it| it == addr)
+}
+
+/// Clients are not told of this condemned or suspected replica while a better one is up.
+pub fn is_hidden(state: &State, dp: &DataPartition, addr: &str) -> bool {
     let key = (PartitionKind::Data, dp.partition_id);
-    is_condemned(state, key, addr)
-        && dp.hosts.iter().any(|host| is_complete(state, key, host))
-        && !mutant!("clients read a condemned replica")
+    let mut complete = dp.hosts.iter().filter(|host| is_complete(state, key, host));
+    let has_better = match is_condemned(state, key, addr) {
+        true => complete.next().is_some(),
+        false => is_suspected(state, dp, addr) && complete.any(|it| !is_suspected(state, dp, it)),
+    };
+    has_better && !mutant!("clients read a condemned replica")
+}
+
+/// Clients read from the leader.
+pub fn may_lead(state: &State, key @ (kind, id): PartitionKey, addr: &str) -> bool {
+    let dp = state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
+    is_complete(state, key, addr) && !dp.is_some_and(|dp| is_hidden(state, dp, addr))
 }
 
 /// Clients are not told of it now. One damaged page must not make its other pages unreadable.
@@ -106,19 +125,20 @@ pub fn is_withheld(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> boo
     let is_up = |host: &str| {
         life(cluster, dp, host) != Life::Dead || mutant!("the only live replica is hidden")
     };
-    // Each uncertain version on it has to be on the other replica too.
+    // Each uncertain version on it has to be on the other replica too, unless it is the suspected one.
     let agrees = |host: &String| {
         findings(state, dp)
-            .filter(|it| !it.certain)
+            .filter(|it| !it.certain && !it.suspects.iter().any(|node| node == addr))
             .all(|it| !it.nodes.iter().any(|node| node == host || node == addr))
     };
+    let is_shown = |host: &str| is_complete(state, key, host) && !is_hidden(state, dp, host);
     is_hidden(state, dp, addr)
-        && dp.hosts.iter().any(|host| is_complete(state, key, host) && is_up(host) && agrees(host))
+        && dp.hosts.iter().any(|host| is_shown(host) && is_up(host) && agrees(host))
 }
 
 /// Appends and deletions would bypass a hidden replica.
 pub fn hides_replica(state: &State, dp: &DataPartition) -> bool {
-    state.damage.contains_key(&dp.partition_id)
+    (dp.stale.is_some() || state.damage.contains_key(&dp.partition_id))
         && dp.hosts.iter().any(|it| is_hidden(state, dp, it))
 }
 

@@ -120,7 +120,7 @@ impl Corrupt {
         is_chosen: bool,
     ) {
         let (id, since) = (damage.partition, damage.since);
-        damage.findings.retain(|Finding { extent, offset, kind, nodes, certain }| {
+        damage.findings.retain(|Finding { extent, offset, kind, nodes, certain, .. }| {
             let are_all_named = staying.iter().all(|it| nodes.contains(it));
             let is_lost = *kind == FindingKind::Differs
                 && match certain {

@@ -85,7 +85,9 @@ pub fn is_fenced(state: &State, dp: &DataPartition) -> bool {
 
 /// Then the repairing flag is not needed for that.
 pub fn hides_replica_behind_fence(state: &State, dp: &DataPartition) -> bool {
-    hides_replica(state, dp) && state.damage[&dp.partition_id].extra.part::<Fence>().is_on
+    let for_damage =
+        || state.damage.get(&dp.partition_id).is_some_and(|it| it.extra.part::<Fence>().is_on);
+    hides_replica(state, dp) && (dp.stale.as_ref().is_some_and(|it| it.is_fenced) || for_damage())
 }
 
 /// A replica is hidden without notice. The repairing flag would then fail the writes of [`local_clients`], whereas

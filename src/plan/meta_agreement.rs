@@ -75,6 +75,13 @@ impl Groups {
         Some(Self(groups))
     }
 
+    /// The hosts that differ from this one. `None`: it was not compared.
+    pub fn apart_from(&self, host: &str) -> Option<Vec<String>> {
+        let (own, others): (Vec<&Group>, Vec<&Group>) =
+            self.0.iter().partition(|it| it.hosts.iter().any(|it| it == host));
+        (!own.is_empty()).then(|| others.into_iter().flat_map(|it| it.hosts.clone()).collect())
+    }
+
     /// Judges the replicas, of which there is at least one.
     pub fn verdict(&self) -> Verdict {
         let largest = self.0.iter().map(|it| it.hosts.len()).max();

@@ -4,7 +4,7 @@ use super::life::Life;
 pub use super::partition::{
     Assessment, Findings, ReplicaState, forbids_proto_0, leader, life, live_hosts, lost_its_leader,
 };
-use super::partition::{Partition, count_assessed, life_of};
+use super::partition::{Partition, count_assessed, is_stuck, life_of};
 use super::read_only::meta_reason;
 use super::reports::{MetaPartitionReports, MetaReplica, Reports};
 use super::usable::{meta_node_over_threshold, meta_node_writable};
@@ -50,17 +50,19 @@ pub fn assess(
     let nothing = MetaPartitionReports::default();
     let reported = cluster.reports.meta_partition(partition.partition_id).unwrap_or(&nothing);
     let replicas: Vec<ReplicaState> =
-        reported.replicas.iter().map(|r| replica_state(cluster, r)).collect();
+        reported.replicas.iter().map(|r| replica_state(cluster, partition, r)).collect();
     let (live, unknown) = count_assessed(cluster, partition, &replicas);
     let on_hosts =
         || replicas.iter().filter(|r| r.life == Life::Live && partition.has_host(&r.addr));
     let leading = on_hosts().find(|r| r.is_leader);
     let leader = leading.map(|r| r.addr.clone());
 
+    // A rebuilt raft group has a single member at first.
+    let members = usize::from(partition.replica_num).min(partition.hosts.len());
     let mut wants_split = false;
     let status = if partition.freeze != Freeze::NONE {
         partition.status
-    } else if !Quorum::new(live + unknown, partition.replica_num.into()).holds() {
+    } else if !Quorum::new(live + unknown, members).holds() {
         PartitionStatus::UNAVAILABLE
     } else {
         // The leader's status, else the stored one under a new master, else the last replica's.
@@ -104,8 +106,11 @@ pub fn assess(
     Assessment { status, replicas, live, unknown, leader, wants_split }
 }
 
-fn replica_state(cluster: &Cluster<'_>, replica: &MetaReplica) -> ReplicaState {
-    let life = life_of::<MetaPartition>(cluster, Some(replica), &replica.addr);
+fn replica_state(cluster: &Cluster<'_>, mp: &MetaPartition, replica: &MetaReplica) -> ReplicaState {
+    let life = match is_stuck(cluster, mp, &replica.addr) {
+        true => Life::Dead,
+        false => life_of::<MetaPartition>(cluster, Some(replica), &replica.addr),
+    };
     let node_read_only =
         cluster.state.meta_node_by_addr(&replica.addr).is_some_and(|node| node.rd_only);
     let added = if node_read_only { meta_reason::NODE_READ_ONLY } else { 0 };

@@ -40,6 +40,8 @@ pub struct Origins {
     has_unknown_past: bool,
     /// The hosts whose last restart a scrub has followed, which has found no difference.
     scrubbed: BTreeSet<String>,
+    /// The hosts that were seen to restart since the last scrub.
+    restarted: BTreeSet<String>,
     /// A copy has not been compared with all other replicas.
     pub has_copy: bool,
     /// The restarts of several hosts since the last scrub. A later copy counts as one of those hosts: it may have
@@ -65,6 +67,12 @@ impl Origins {
         };
         Self {
             scrubbed: dp.hosts.iter().filter(is_scrubbed).cloned().collect(),
+            restarted: dp
+                .hosts
+                .iter()
+                .filter(|it| overdue.has_restarted(id, it))
+                .cloned()
+                .collect(),
             hosts: dp.peers.iter().map(|it| it.addr.clone()).collect(),
             knows_all_moves: state.past_moves.len() < limits::moves_remembered()
                 && !is_inherited(state, id),
@@ -78,7 +86,20 @@ impl Origins {
     /// For a partition whose restarts cannot have cost a write.
     #[must_use]
     pub fn without_restarts(self) -> Self {
-        Self { restarts: Vec::new(), ..self }
+        Self { restarts: Vec::new(), restarted: BTreeSet::new(), ..self }
+    }
+
+    /// The hosts that have probably lost a write: all that have restarted, and differ from a host that has not.
+    /// That is no proof, because the other host's page may have rotted. `None`: restarts say nothing.
+    pub fn suspects(&self, groups: &[Vec<String>]) -> Option<Vec<String>> {
+        let has_run_on = |host: &String| !self.restarted.contains(host);
+        let (kept, lost): (Vec<_>, Vec<_>) =
+            groups.iter().partition(|it| it.iter().any(has_run_on));
+        let [kept] = kept[..] else { return None };
+        let is_witness = |it: &String| has_run_on(it) && !self.may_be_uncompared_copy(it, groups);
+        let has_witness = kept.iter().any(is_witness) && !self.has_unknown_past;
+        (has_witness && !mutant!("doubt keeps a stale replica in service"))
+            .then(|| lost.into_iter().flatten().cloned().collect())
     }
 
     /// Two of the `voters`, which agree on a page, are independent. `groups`: all hosts by what they have there.

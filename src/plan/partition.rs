@@ -12,7 +12,8 @@ use crate::copies::is_complete;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::{NODE_LOADS_WITHIN, NODE_REPLY_TIMEOUT};
 use crate::model::{
-    DataPartition, InternedList, MediaType, MetaPartition, PartitionKind, PartitionStatus,
+    DataPartition, InternedList, MediaType, MetaPartition, PartitionKey, PartitionKind,
+    PartitionStatus,
 };
 use crate::mutants::mutant;
 use crate::wire::peer::Peer;
@@ -37,6 +38,10 @@ pub trait Partition: Sized + 'static {
     fn members_mut(&mut self) -> (&mut InternedList<String>, &mut InternedList<Peer>);
     fn reported<'a>(&self, reports: &'a Reports) -> Option<&'a PartitionReports<Self>>;
     fn reported_mut<'a>(&self, reports: &'a mut Reports) -> &'a mut PartitionReports<Self>;
+
+    fn key(&self) -> PartitionKey {
+        (Self::KIND, self.id())
+    }
 
     /// What the replica on this node reported.
     fn replica<'a>(&self, all: &'a Reports, addr: &str) -> Option<&'a Replica<Self::Contents>> {
@@ -182,9 +187,7 @@ pub fn life<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> L
 
 pub fn is_stuck<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
     let probed = &cluster.reports.probed;
-    P::KIND == PartitionKind::Data
-        && !probed.is_empty()
-        && probed.stuck(partition.id(), addr).is_some()
+    !probed.is_empty() && probed.stuck(partition.key(), addr).is_some()
 }
 
 /// Whether it lives by its node's word, which is enough for appends.

@@ -1,8 +1,7 @@
-//! What probes have found out about data partitions. A node reports a replica as healthy even if its raft has
-//! stopped, or cannot reach the others. Such a replica is *stuck*: it takes appends, but no overwrites, and has no vote.
+//! What probes have found out about partitions. A node reports a replica as healthy even if its raft has stopped,
+//! or takes no entries from the others. Such a replica is *stuck*. It commits nothing, but a data replica takes appends.
 
-use crate::ids::PartitionId;
-use crate::model::{PartitionKind, Phase};
+use crate::model::{PartitionKey, PartitionKind, Phase};
 use crate::moves::precedence::ADOPTED;
 use crate::state::State;
 use imbl::OrdMap;
@@ -23,6 +22,8 @@ pub enum Sign {
     Behind,
     /// Its node says that its raft has stopped.
     Stopped,
+    /// It has committed entries that the others have lost, so it rejects theirs. Only meta nodes show that.
+    Forked,
 }
 
 impl Sign {
@@ -31,6 +32,7 @@ impl Sign {
             Self::CutOff => "it applies no raft entries: check the raft ports of its node",
             Self::Behind => "it applies no raft entries, although other replicas on its node do",
             Self::Stopped => "its raft has stopped",
+            Self::Forked => "its raft log has entries that the others have lost",
         }
     }
 }
@@ -43,10 +45,12 @@ pub struct Stuck {
     pub seen: Duration,
     /// The markers that end the skipping of overwrites are in the log for it.
     pub has_markers: bool,
-    /// Its node was asked whether its raft has stopped.
+    /// An election was started to find the cause.
     pub was_asked: bool,
-    /// A restart explains it, and the replicas that are not stuck have every extent at least as long.
+    /// Its log has forked. Or a restart explains it, and the other replicas have every extent at least as long.
     pub is_expendable: bool,
+    /// It may lack overwrites of clients.
+    pub is_stale: bool,
 }
 
 impl Stuck {
@@ -59,21 +63,22 @@ impl Stuck {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Response {
     Applies,
-    /// It has applied neither the overwrite nor the markers.
+    /// It has taken none of the probe's entries.
     Lags(Sign),
-    /// Its raft has stopped. Or it runs, which says nothing more in a group without a leader.
-    HasStopped(bool),
+    Stopped,
+    /// An election has shown no cause.
+    Inconclusive,
 }
 
 /// What one probe has seen.
 #[derive(Debug, Default)]
 pub struct Seen {
     pub hosts: Vec<(String, Response)>,
-    /// Why a client's overwrite would fail.
+    /// Why a client's write would fail.
     pub failure: Option<String>,
 }
 
-/// Overwrites fail.
+/// Writes fail.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     pub since: Duration,
@@ -112,75 +117,77 @@ fn after(known: Option<Stuck>, response: Response, now: Duration) -> Option<Stuc
         has_markers: false,
         was_asked: false,
         is_expendable: false,
+        is_stale: false,
     };
-    let has_stopped = known.is_some_and(|it| it.sign == Sign::Stopped);
+    let proven = known.map(|it| it.sign).filter(|it| matches!(it, Sign::Stopped | Sign::Forked));
     match response {
         Response::Applies => None,
         Response::Lags(sign) => {
-            let sign = if has_stopped { Sign::Stopped } else { sign };
-            Some(Stuck { sign, seen: now, has_markers: true, ..known.unwrap_or(new(sign)) })
+            let (sign, known) = (proven.unwrap_or(sign), known.unwrap_or(new(sign)));
+            let is_expendable = known.is_expendable || sign == Sign::Forked;
+            Some(Stuck { sign, seen: now, has_markers: true, is_expendable, ..known })
         }
-        Response::HasStopped(true) => {
+        Response::Stopped => {
             let sign = Sign::Stopped;
             Some(Stuck { sign, seen: now, was_asked: true, ..known.unwrap_or(new(sign)) })
         }
-        Response::HasStopped(false) => {
-            known.filter(|_| !has_stopped).map(|it| Stuck { was_asked: true, ..it })
+        Response::Inconclusive => {
+            known.filter(|it| it.sign != Sign::Stopped).map(|it| Stuck { was_asked: true, ..it })
         }
     }
 }
 
 /// The partitions whose last probes have found a fault.
 #[derive(Clone, Debug, Default)]
-pub struct Probed(OrdMap<PartitionId, Faults>);
+pub struct Probed(OrdMap<PartitionKey, Faults>);
 
 impl Probed {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub fn has_faults(&self, id: PartitionId) -> bool {
-        self.0.contains_key(&id)
+    pub fn has_faults(&self, key: PartitionKey) -> bool {
+        self.0.contains_key(&key)
     }
 
     /// What the last probe found. The replica may only be slow.
-    pub fn suspect(&self, id: PartitionId, host: &str) -> Option<Stuck> {
-        self.0.get(&id)?.stuck.get(host).copied()
+    pub fn suspect(&self, key: PartitionKey, host: &str) -> Option<Stuck> {
+        self.0.get(&key)?.stuck.get(host).copied()
     }
 
     /// A replica is suspect, and not stuck yet.
-    pub fn is_in_doubt(&self, id: PartitionId) -> bool {
-        self.0.get(&id).is_some_and(|it| it.stuck().count() < it.stuck.len())
+    pub fn is_in_doubt(&self, key: PartitionKey) -> bool {
+        self.0.get(&key).is_some_and(|it| it.stuck().count() < it.stuck.len())
     }
 
     pub fn has_suspect_on(&self, host: &str) -> bool {
         self.0.values().any(|it| it.stuck.contains_key(host))
     }
 
-    pub fn stuck(&self, id: PartitionId, host: &str) -> Option<Stuck> {
-        self.stuck_in(id).find_map(|(addr, it)| (addr == host).then_some(it))
+    pub fn stuck(&self, key: PartitionKey, host: &str) -> Option<Stuck> {
+        self.stuck_in(key).find_map(|(addr, it)| (addr == host).then_some(it))
     }
 
-    pub fn stuck_in(&self, id: PartitionId) -> impl Iterator<Item = (&str, Stuck)> {
-        self.0.get(&id).into_iter().flat_map(Faults::stuck)
+    pub fn stuck_in(&self, key: PartitionKey) -> impl Iterator<Item = (&str, Stuck)> {
+        self.0.get(&key).into_iter().flat_map(Faults::stuck)
     }
 
-    pub fn all_stuck(&self) -> impl Iterator<Item = (PartitionId, &str, Stuck)> {
-        self.0.iter().flat_map(|(id, it)| it.stuck().map(|(host, stuck)| (*id, host, stuck)))
+    pub fn all_stuck(&self) -> impl Iterator<Item = (PartitionKey, &str, Stuck)> {
+        self.0.iter().flat_map(|(key, it)| it.stuck().map(|(host, stuck)| (*key, host, stuck)))
     }
 
-    pub fn failure(&self, id: PartitionId) -> Option<&Failure> {
-        self.0.get(&id)?.failure()
+    pub fn failure(&self, key: PartitionKey) -> Option<&Failure> {
+        self.0.get(&key)?.failure()
     }
 
-    pub fn all_failing(&self) -> impl Iterator<Item = (PartitionId, &Failure)> {
-        self.0.iter().filter_map(|(id, it)| Some((*id, it.failure()?)))
+    pub fn all_failing(&self) -> impl Iterator<Item = (PartitionKey, &Failure)> {
+        self.0.iter().filter_map(|(key, it)| Some((*key, it.failure()?)))
     }
 
-    /// Takes in a probe. A move stops replicas and elections on purpose, so during one a probe adds no fault.
-    pub fn note(&mut self, state: &State, id: PartitionId, seen: Seen, now: Duration) {
+    /// Takes in a probe. It adds no fault while the partition [is moving](is_moving).
+    pub fn note(&mut self, state: &State, key: PartitionKey, seen: Seen, now: Duration) {
         let (mut faults, is_moving) =
-            (self.0.remove(&id).unwrap_or_default(), is_moving(state, id));
+            (self.0.remove(&key).unwrap_or_default(), is_moving(state, key));
         for (host, response) in seen.hosts {
             let known = faults.stuck.remove(&host);
             let stuck = after(known, response, now).filter(|_| known.is_some() || !is_moving);
@@ -189,37 +196,48 @@ impl Probed {
         let since = faults.failure.as_ref().map_or(now, |it| it.since);
         faults.failure =
             seen.failure.filter(|_| !is_moving).map(|why| Failure { since, seen: now, why });
-        self.0.extend((!faults.is_empty()).then_some((id, faults)));
+        self.0.extend((!faults.is_empty()).then_some((key, faults)));
     }
 
-    pub fn set_expendable(&mut self, id: PartitionId, host: &str) {
-        if let Some(stuck) = self.0.get_mut(&id).and_then(|it| it.stuck.get_mut(host)) {
-            stuck.is_expendable = true;
-        }
+    pub fn suspect_mut(&mut self, key: PartitionKey, host: &str) -> Option<&mut Stuck> {
+        self.0.get_mut(&key)?.stuck.get_mut(host)
     }
 
-    pub fn forget(&mut self, id: PartitionId) {
-        self.0.remove(&id);
+    /// Without a quorum no probe can clear a replica, and it may be the last one.
+    pub fn forget_lags(&mut self, key: PartitionKey) {
+        let Some(mut faults) = self.0.remove(&key) else { return };
+        faults.stuck.retain(|_, it| it.sign == Sign::Stopped);
+        self.0.extend((!faults.is_empty()).then_some((key, faults)));
+    }
+
+    pub fn forget(&mut self, key: PartitionKey) {
+        self.0.remove(&key);
     }
 
     /// Forgets the replicas that have left: their nodes may get new ones.
     pub fn prune(&mut self, state: &State) {
-        for (id, faults) in &self.0.clone() {
-            let dp = state.data_partitions.get(id).filter(|it| !it.is_discard);
-            let stays = |host: &String| dp.is_some_and(|dp| dp.has_host(host));
-            if dp.is_some() && faults.stuck.keys().all(stays) {
+        for (key @ (kind, id), faults) in &self.0.clone() {
+            let hosts = match kind {
+                PartitionKind::Data => {
+                    state.data_partitions.get(id).filter(|it| !it.is_discard).map(|it| &it.hosts)
+                }
+                PartitionKind::Meta => state.meta_partitions.get(id).map(|it| &it.hosts),
+            };
+            let stays = |host: &String| hosts.is_some_and(|all| all.contains(host));
+            if hosts.is_some() && faults.stuck.keys().all(stays) {
                 continue;
             }
-            let mut left = self.0.remove(id).filter(|_| dp.is_some()).unwrap_or_default();
+            let mut left = self.0.remove(key).filter(|_| hosts.is_some()).unwrap_or_default();
             left.stuck.retain(|host, _| stays(host));
-            self.0.extend((!left.is_empty()).then_some((*id, left)));
+            self.0.extend((!left.is_empty()).then_some((*key, left)));
         }
     }
 }
 
-/// A move may have changed the raft group. One that a Go master began may have done so while it is queued.
-pub fn is_moving(state: &State, id: PartitionId) -> bool {
-    let mv = state.moves.get(&(PartitionKind::Data, id));
+/// A move of a data replica stops replicas and elections on purpose. One that a Go master began may have done so
+/// while it is queued.
+pub fn is_moving(state: &State, key: PartitionKey) -> bool {
+    let mv = state.moves.get(&key).filter(|it| it.kind == PartitionKind::Data);
     mv.is_some_and(|it| it.phase != Phase::Waiting || it.actor == ADOPTED)
 }
 
@@ -229,7 +247,7 @@ mod tests {
     use crate::data_partition::assess;
     use crate::life::Life;
     use crate::model::{DataPartition, PartitionStatus};
-    use crate::partition::life;
+    use crate::partition::{Partition, life};
     use crate::volume::Facts;
     use crate::world::World;
 
@@ -241,7 +259,7 @@ mod tests {
             failure: None,
         };
         let now = world.view().now;
-        world.reports.probed.note(&world.state, dp.partition_id, seen, now);
+        world.reports.probed.note(&world.state, dp.key(), seen, now);
     }
 
     #[test]
@@ -259,7 +277,7 @@ mod tests {
         assert_eq!(after(14, lags), (Life::Live, 3));
         assert_eq!(after(1, None), (Life::Live, 3), "that probe has not seen it");
         assert_eq!(after(0, lags), (Life::Dead, 2));
-        assert_eq!(after(1, Some(Response::HasStopped(false))), (Life::Dead, 2));
+        assert_eq!(after(1, Some(Response::Inconclusive)), (Life::Dead, 2));
         assert_eq!(after(1, Some(Response::Applies)), (Life::Live, 3));
         assert_eq!(after(60, lags), (Life::Live, 3));
     }
@@ -267,9 +285,9 @@ mod tests {
     #[test]
     fn a_replica_that_has_left_is_forgotten() {
         let (mut world, _, mut dp) = World::with_data_partition(3);
-        see(&mut world, &dp, 0, Some(Response::HasStopped(true)));
+        see(&mut world, &dp, 0, Some(Response::Stopped));
         world.reports.probed.prune(&world.state);
-        assert!(world.reports.probed.has_faults(dp.partition_id));
+        assert!(world.reports.probed.has_faults(dp.key()));
         dp.hosts.truncate(2);
         world.put(dp);
         world.reports.probed.prune(&world.state);

@@ -43,7 +43,11 @@ pub fn answer(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> O
     };
     let pid = packet.header.partition_id.0;
     let is_there = state.node(addr).is_some_and(|node| !node.is_loading);
+    let mut followers = str::from_utf8(&packet.arg).unwrap_or_default().split('/');
+    let is_cut_off =
+        packet.header.remaining_followers > 0 && followers.any(|it| state.unforwarded.contains(it));
     let replies = match is_there && state.replica(addr, pid).is_some() {
+        true if is_cut_off => Err((ResultCode::INTRA_GROUP_NET_ERR, "connection refused")),
         true => {
             state.advance(pid);
             handler(state, addr, packet, body)

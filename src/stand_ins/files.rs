@@ -24,6 +24,9 @@ pub(super) struct Files {
     pub cursors: BTreeMap<u64, u64>,
     /// The dentries and uploads of each partition that clients were told of.
     pub acknowledged: BTreeMap<u64, (u64, u64)>,
+    pub logs: BTreeMap<u64, super::meta_log::MetaLog>,
+    /// See [`Fleet::hide_raft`].
+    pub hides_raft: bool,
     /// See [`Fleet::receive_snapshot`].
     pub receivers: BTreeMap<u64, String>,
     /// Bytes in each partition of [`LIMITED_VOLUME`], and the id of its quota.

@@ -272,8 +272,10 @@ pub(super) struct State {
     pub spoils_copies: bool,
     /// See [`Fleet::block_raft`].
     pub is_raft_blocked: bool,
-    /// The data nodes whose raft ports are closed.
+    /// The nodes whose raft ports are closed.
     pub deaf: BTreeSet<String>,
+    /// See [`Fleet::block_forwarding`].
+    pub unforwarded: BTreeSet<String>,
     /// The leaders that partitions were told to have.
     pub leaders: BTreeMap<(Kind, u64), u64>,
     /// Faults for the next operations on any node.

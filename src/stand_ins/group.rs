@@ -1,7 +1,7 @@
 //! The raft group of a partition, which its nodes share: who leads, who joins and
 //! who leaves. Refuses what the groups of v3.5.3's nodes refuse.
 
-use super::fleet::{Breach, Kind, Part, State};
+use super::fleet::{Breach, Kind, Node, Part, State};
 use super::replica::Entry;
 use crate::wire::peer::Peer;
 
@@ -50,7 +50,26 @@ impl State {
         }
         let (told, mut live) = (self.leaders.get(&(kind, pid)), 0);
         let first = self.live(kind, pid, members).inspect(|_| live += 1);
-        first.min_by_key(|id| (Some(id) != told, *id)).filter(|_| live * 2 > members.len())
+        let first = first.min_by_key(|id| (Some(id) != told, *id));
+        let has_votes = |votes: usize| votes * 2 > members.len();
+        first.filter(|_| has_votes(live) || has_votes(live + self.forked(kind, pid, members)))
+    }
+
+    /// Meta replicas with a forked log still vote, and keep a leader in office.
+    fn forked(&self, kind: Kind, pid: u64, members: &[Peer]) -> usize {
+        let votes = |node: &&Node| {
+            (kind, node.view.kind) == (Kind::Meta, Kind::Meta)
+                && node.is_reachable()
+                && node.view.parts.get(&pid).is_some_and(|it| it.is_ahead)
+                && members.iter().any(|it| it.id.0 == node.view.id)
+        };
+        self.nodes.iter().filter(votes).count()
+    }
+
+    /// A majority takes the leader's entries.
+    pub(super) fn commits(&self, kind: Kind, pid: u64, members: &[Peer]) -> bool {
+        self.leader(kind, pid, members).is_some()
+            && self.live(kind, pid, members).count() * 2 > members.len()
     }
 
     pub(super) fn has_crashed(&mut self, addr: &str, pid: u64) -> bool {
@@ -81,7 +100,7 @@ impl State {
         if members.iter().any(|peer| peer.id == add.id) {
             return Ok(());
         }
-        self.leader(kind, pid, &members).ok_or(NO_LEADER)?;
+        self.commits(kind, pid, &members).then_some(()).ok_or(NO_LEADER)?;
         self.change(addr, pid, repairing, |part| {
             part.peers.push(add.clone());
             if kind == Kind::Meta {
@@ -128,7 +147,8 @@ impl State {
         if members.iter().all(|peer| peer.id != remove.id) {
             return Ok(());
         }
-        let leader = self.leader(kind, pid, &members).ok_or(NO_LEADER)?;
+        let leader = self.leader(kind, pid, &members).filter(|_| self.commits(kind, pid, &members));
+        let leader = leader.ok_or(NO_LEADER)?;
         let others: Vec<Peer> =
             members.iter().filter(|peer| peer.id != remove.id).cloned().collect();
         let down = others.len() - self.live(kind, pid, &others).count();

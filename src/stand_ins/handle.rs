@@ -203,10 +203,10 @@ pub(super) fn handle(
             }
         }
         Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER | Opcode::REMOVE_META_PARTITION_RAFT_MEMBER => {
-            let by_force = request["Force"].as_bool().unwrap_or_default();
             let is_automatic = request["AutoRemove"] == true;
             let is_strict =
                 kind == Kind::Meta && state.node(addr).is_some_and(|it| it.upgraded.is_some());
+            let by_force = request["Force"] == true && (kind == Kind::Data || is_strict);
             match peer(&request["RemovePeer"]) {
                 Some(remove)
                     if is_strict
@@ -308,27 +308,15 @@ pub(super) fn handle(
         Opcode::LOAD_META_PARTITION if !holds(state) => {
             refuse(format!("unknown meta partition: {pid}"))
         }
-        Opcode::LOAD_META_PARTITION => {
-            // The index and counts of a snapshot are published before it is stored.
-            let is_storing =
-                state.node(addr).is_some_and(|node| node.view.parts[&pid].is_recovering);
-            let index = state.meta_index(pid);
-            let stored = if is_storing { 0 } else { index };
-            let names = state.node(addr).map_or(0, |node| node.view.parts[&pid].names);
-            let mut loaded = json!({
-                "PartitionID": pid, "DoCompare": true, "ApplyID": index, "CommittedID": stored, "MaxInode": 1, "DentryCount": names, "InodeCount": 1 + names,
-                "Addr": addr, "RaftInfo": {"RaftStatus": {"Applied": stored, "RestoringSnapshot": is_storing}},
-            });
-            if let Some(loaded) = loaded.as_object_mut().filter(|_| state.is_old(addr)) {
-                loaded.remove("RaftInfo");
-            }
-            ok(loaded.to_string())
-        }
+        Opcode::LOAD_META_PARTITION => ok(state.load_meta(addr, pid).to_string()),
+        Opcode::META_GET_UNIQ_ID => answer(state.commit_nothing(addr, pid)),
         Opcode::LIST_MULTIPARTS => match state.meta_leader(pid).map(|it| it.uploads) {
             Some(0) => ok(r#"{"mps":null}"#),
             Some(_) => ok(r#"{"mps":[{}]}"#),
             None => refuse("no leader".into()),
         },
+        Opcode::META_BATCH_INODE_GET => ok(state.inodes(request).to_string()),
+        Opcode::META_EXTENTS_LIST => ok(json!(state.extent_keys(&text("vol"))).to_string()),
         // Every volume is an empty directory.
         Opcode::META_READ_DIR_LIMIT => ok(r#"{"children":null}"#),
         Opcode::META_BATCH_SET_INODE_QUOTA | Opcode::META_BATCH_DELETE_INODE_QUOTA => {

@@ -23,6 +23,7 @@ mod helpers;
 pub mod http;
 mod life;
 mod masters;
+mod meta_log;
 mod namespace;
 mod old;
 pub mod packets;

@@ -1,7 +1,9 @@
 //! The contents of meta replicas, as counts of dentries and uploads, and whether any that was acknowledged is lost.
 
 use super::fleet::{Breach, Fleet, Kind, Part, State};
-use std::collections::BTreeMap;
+use crate::wire::extent_keys::{Extents, Key};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 
 impl State {
     /// The replica that leads a meta partition.
@@ -31,6 +33,32 @@ impl State {
         self.files.acknowledged.get(&pid).is_none_or(|all| (part.names, part.uploads) == *all)
     }
 
+    /// Inode 1 stands for all files of its volume.
+    pub(super) fn inodes(&self, request: &Value) -> Value {
+        let is_asked = request["inos"].as_array().is_some_and(|it| it.contains(&json!(1)));
+        json!({"infos": is_asked.then(|| [json!({"ino": 1, "sz": 1})])})
+    }
+
+    /// All that clients were told is written.
+    pub(super) fn extent_keys(&self, volume: &str) -> Extents {
+        let data_nodes = self.nodes.iter().filter(|it| it.view.kind == Kind::Data);
+        let parts = data_nodes.flat_map(|it| &it.view.parts).filter(|it| it.1.vol == volume);
+        let mut keys = Vec::new();
+        for partition_id in BTreeSet::from_iter(parts.map(|it| *it.0)) {
+            for (id, extent) in
+                self.groups.get(&partition_id).iter().flat_map(|it| &it.acknowledged)
+            {
+                keys.push(Key {
+                    partition_id,
+                    extent_id: *id,
+                    size: extent.size,
+                    ..Key::default()
+                });
+            }
+        }
+        Extents { size: 1, eks: Some(keys) }
+    }
+
     /// Another replica leads. It may send log entries to one that has emptied itself for a snapshot.
     pub(super) fn interrupt_snapshots(&mut self, pid: u64) {
         if let Some(node) = self.files.receivers.remove(&pid) {
@@ -38,21 +66,21 @@ impl State {
             self.breaches.push(Breach { node, what });
         }
     }
-
-    /// Every entry of the log adds one dentry or upload.
-    pub(super) fn meta_index(&self, pid: u64) -> u64 {
-        self.files.acknowledged.get(&pid).map_or(1, |(names, uploads)| 1 + names + uploads)
-    }
 }
 
 impl Fleet {
-    /// Clients create files and begin uploads in a meta partition. False: it has no leader.
+    /// Clients create files and begin uploads in a meta partition. False: it commits nothing.
     pub fn add_names(&self, pid: u64, names: u64, uploads: u64) -> bool {
         let mut state = self.lock();
         let Some(group) = state.meta_leader(pid).map(|it| it.peers.clone()) else { return false };
+        if !state.commits(Kind::Meta, pid, &group) {
+            return false;
+        }
+        state.will_append(pid);
         state.each(Kind::Meta, pid, &group, |part| {
-            part.names += names;
-            part.uploads += uploads;
+            if !part.is_ahead {
+                (part.names, part.uploads) = (part.names + names, part.uploads + uploads);
+            }
         });
         let all = state.files.acknowledged.entry(pid).or_default();
         *all = (all.0 + names, all.1 + uploads);

@@ -75,6 +75,7 @@ impl State {
         let source = self.snapshot_source(pid).filter(|_| members.is_some());
         let (names, uploads) = source.map_or((0, 0), |it| (it.names, it.uploads));
         let peers = members.unwrap_or(part.peers);
+        self.forget_lag(addr, pid);
         self.keep(addr, pid, Part { is_recovering, peers, names, uploads, ..part });
     }
 
@@ -121,6 +122,7 @@ impl State {
         self.leaders.insert((kind, pid), id);
         if kind == Kind::Meta {
             self.interrupt_snapshots(pid);
+            self.begin_term(pid);
         }
         if kind == Kind::Data && self.groups.contains_key(&pid) {
             self.commit(addr, pid, Entry::Elected);

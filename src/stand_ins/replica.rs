@@ -415,11 +415,13 @@ impl State {
         })
     }
 
-    /// Raft stops when it stores an entry behind a hole, and each new leader makes one.
+    /// Raft stops when it stores an entry behind a hole, and each new leader makes one. A v3.6.0 node exits then.
     fn meet_hole(&mut self, addr: &str, pid: u64) {
         let has_hole = self.replica(addr, pid).is_some_and(|(_, part)| part.has_hole);
         if has_hole && self.follows(addr, pid) {
             self.replica(addr, pid).into_iter().for_each(|(_, part)| part.has_crashed = true);
+            let exits = self.node(addr).filter(|it| it.upgraded.is_some());
+            exits.inspect(|it| it.restarts.notify_waiters());
         }
     }
 

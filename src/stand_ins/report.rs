@@ -3,6 +3,7 @@
 use super::files::LIMITED_VOLUME;
 use super::fleet::{Kind, Node, Part, State};
 use crate::ids::PartitionId;
+use crate::model::pools::MEMORY_STORE;
 use crate::wire::report::{DataPartitionReport, DiskStat, MetaPartitionReport};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
@@ -254,6 +255,7 @@ fn meta_partition(state: &State, node: &Node, (pid, part): (&u64, &Part)) -> Met
         uid_info,
         quota_report_infos,
         local_peers: if node.is_old() { Vec::new() } else { part.peers.clone() }.into(),
+        store_mode: node.upgraded.as_ref().map(|_| MEMORY_STORE),
         ..Default::default()
     }
 }

@@ -34,12 +34,21 @@ impl Fleet {
         self.lock().is_raft_blocked = is_blocked;
     }
 
-    /// A firewall closes the raft ports of a data node, or opens them.
+    /// A firewall closes the raft ports of a node, or opens them.
     pub fn close_raft_ports(&self, addr: &str, are_closed: bool) {
         let deaf = &mut self.lock().deaf;
         match are_closed {
             true => deaf.insert(addr.to_owned()),
             false => deaf.remove(addr),
+        };
+    }
+
+    /// A firewall lets no other data node forward packets to this one, or does so again.
+    pub fn block_forwarding(&self, addr: &str, is_blocked: bool) {
+        let blocked = &mut self.lock().unforwarded;
+        match is_blocked {
+            true => blocked.insert(addr.to_owned()),
+            false => blocked.remove(addr),
         };
     }
 

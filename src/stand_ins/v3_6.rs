@@ -121,10 +121,21 @@ pub(super) fn check_task(opcode: Opcode, request: &Value) -> Result<(), String> 
 impl Fleet {
     /// The node runs 3.6 from now on. It names its rack, if any, when it next starts.
     pub fn upgrade(&self, addr: &str, rack: &str) {
-        self.lock().node(addr).into_iter().for_each(|node| node.upgraded = Some(rack.to_owned()));
+        if let Some(node) = self.lock().node(addr) {
+            node.upgraded = Some(rack.to_owned());
+            node.said.clear();
+        }
     }
 
-    pub(super) fn is_upgraded(&self, addr: &str) -> bool {
+    /// All nodes run v3.5.3 from now on, whatever the seed has drawn.
+    pub fn downgrade_all(&self) {
+        for node in &mut self.lock().nodes {
+            node.upgraded = None;
+            node.said.clear();
+        }
+    }
+
+    pub fn is_upgraded(&self, addr: &str) -> bool {
         self.lock().node(addr).is_some_and(|node| node.upgraded.is_some())
     }
 

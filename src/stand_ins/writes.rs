@@ -186,6 +186,13 @@ impl Fleet {
         }
     }
 
+    /// A replica keeps these bytes of an append that nobody has acknowledged.
+    pub fn break_off_append(&self, addr: &str, pid: u64, extent: u64, data: &[u8]) {
+        let mut state = self.lock();
+        let file = state.replica(addr, pid).and_then(|it| it.0.extents.get_mut(&extent));
+        file.into_iter().for_each(|it| it.append(extent, it.size, data, 0));
+    }
+
     /// The nodes' own repair: a replica gets an extent that it lacks from another one.
     pub fn copy_extent(&self, [from, to]: [&str; 2], pid: u64, extent: u64) {
         let mut state = self.lock();

@@ -438,6 +438,7 @@ fn meta_partition_report(
         tx_rb_den_cnt: replica.contents.tx_rollback_dentry_count,
         free_list_len: replica.contents.free_list_len,
         forbid_write_op_of_proto_ver0: replica.forbids_proto_0,
+        store_mode: replica.contents.store_mode,
         uid_info: if replica.is_leader { reports.more.uids.clone().into() } else { List::NIL },
         quota_report_infos: if replica.is_leader {
             reports.more.quotas.clone().into()

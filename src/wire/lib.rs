@@ -3,6 +3,7 @@
 //!
 //! Invariant: no I/O, no clock, no state; wrong bytes are values, never panics.
 
+pub mod extent_keys;
 pub mod gzip;
 pub mod opcode;
 pub mod packet;

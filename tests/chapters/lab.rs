@@ -44,6 +44,7 @@ impl<P: Place> Lab<P> {
     pub async fn start(place: P, nodes: &Shape) -> Result<Self, String> {
         let masters = place.masters().map(|i| place.master(i)).collect();
         let mut lab = Self { place, fleet: Fleet::new(masters, nodes, FleetOptions::default()) };
+        lab.fleet.hide_raft();
         for i in lab.place.masters() {
             lab.place.start(i)?;
         }

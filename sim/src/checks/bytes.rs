@@ -15,6 +15,8 @@ use crate::nodes::{Cause, Fleet, Holding, Holdings, Page};
 use crate::tally;
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Duty, Finding, FindingKind, Move, PartitionKind, Phase, Task};
+use cfs_master::plan::moves::gate::Proof;
+use cfs_master::plan::overdue::Overdue;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,6 +41,8 @@ struct Removal {
     left_first: bool,
     /// It has been the only replica.
     was_alone: bool,
+    /// What in the master's own records said that this replica may have more than the others.
+    doubt: Option<&'static str>,
 }
 
 #[derive(Default)]
@@ -91,6 +95,22 @@ fn findings(state: &State, id: PartitionId) -> &[Finding] {
 fn hosts<'a>(state: &State, id: PartitionId, all: &'a Holdings) -> Vec<&'a Holding> {
     let hosts = counted(state, (PartitionKind::Data, id));
     hosts.iter().filter_map(|it| all.by_node.get(it)).collect()
+}
+
+/// The replica leaves unread, although the records doubt the others.
+fn doubt(state: &State, id: PartitionId, from: &String, mv: Option<&Move>) -> Option<&'static str> {
+    let (dp, mv) = (state.data_partitions.get(&id)?, mv?);
+    let proof: Proof = mv.extra.part();
+    if proof.is_made && !proof.absent.contains(from) {
+        return None;
+    }
+    let (overdue, others) = (Overdue::with_last_copies(state, id), dp.hosts.len() - 1);
+    let doubts = [
+        (overdue.were_others_down(dp, from, &mv.to.addr), "the others were down together"),
+        (overdue.has_copy(id) && others <= 2, "a copy was not compared"),
+        (findings(state, id).iter().any(|it| !it.certain), "a finding was uncertain"),
+    ];
+    doubts.into_iter().find(|it| it.0).map(|it| it.1)
 }
 
 impl Bytes {
@@ -174,6 +194,7 @@ impl Bytes {
             frees_space: mv.is_some_and(|it| it.duty == Some(Duty::Space)),
             left_first: mv.is_some_and(|it| it.task == Task::Replace),
             was_alone: self.were_alone.contains(&(id, from.clone())),
+            doubt: doubt(state, id, &from, mv),
             from,
         }
     }
@@ -262,6 +283,7 @@ impl Removal {
     }
 
     fn check_deletion(&self, all: &Holdings, staying: &[&Holding]) -> Result<(), Violation> {
+        let doubt = self.doubt;
         let Some(old) =
             all.by_node.get(&self.from).filter(|_| !self.frees_space && !staying.is_empty())
         else {
@@ -279,12 +301,14 @@ impl Removal {
                 |it: &&Holding| was_visible(it.wrong[&page], [it, old], self.began, all.now);
             let verdict = self.violation(
                 "T12",
-                format!("with the last right copy of {page:?}, and has no backup"),
+                format!(
+                    "with the last right copy of {page:?}, and has no backup; doubt: {doubt:?}"
+                ),
             );
             // A later copy of the heir does not tell when that was damaged.
             let is_heir_wrong = heir.is_some_and(|it| it.wrong.contains_key(&page) && visible(&it));
             let is_needed = (self.is_forced || is_heir_wrong) && staying.iter().all(visible);
-            Exemption::NoEvidence.excuses(verdict, !is_needed)?;
+            Exemption::NoEvidence.excuses(verdict, !is_needed && doubt.is_none())?;
         }
         Ok(())
     }
@@ -313,6 +337,7 @@ mod tests {
             frees_space: false,
             left_first: false,
             was_alone: false,
+            doubt: None,
         };
         removal.check(&Holdings { now: 9, by_node }, &[&new], &[]).err().map(|it| it.invariant)
     }

@@ -92,8 +92,9 @@ fn the_cut_comes_during_a_move() {
     }
 }
 
-/// The first hosts come back with a hole in their logs. Returns all hosts.
+/// The first hosts come back with a hole in their logs, at which v3.6.0 would exit. Returns all hosts.
 async fn cut_with_holes(it: &OnPartition, holes: usize) -> Vec<String> {
+    it.cluster.fleet().downgrade_all();
     let hosts = cut(it).await;
     hosts[..holes].iter().for_each(|host| it.cluster.fleet().set_hole(host, it.id, true));
     hosts.iter().for_each(|host| it.start(host));
@@ -124,6 +125,9 @@ fn replicas_with_a_hole_are_rebuilt_and_stay_as_backups() {
             let hosts = cut_with_holes(&it, holes).await;
             it.pass(90).await;
             overwrite(&it).await;
+            let parts = it.cluster.fleet().dump().into_iter().filter(|it| it.kind == Kind::Data);
+            let mut left = parts.filter_map(|mut node| node.parts.remove(&it.id));
+            assert!(left.all(|it| !it.has_hole), "it waits as for a node that is loading");
             it.pass(900).await;
             is_whole(&it).await;
             assert!(hosts[..holes].iter().all(|host| it.cluster.fleet().keeps(host, it.id)));
@@ -221,6 +225,37 @@ fn a_replica_behind_closed_raft_ports_counts_as_down_and_stays() {
         it.cluster.fleet().close_raft_ports(&hosts[2], false);
         it.pass(90).await;
         assert_eq!(codes(&it).await, "");
+    });
+}
+
+#[test]
+fn appends_that_no_first_host_can_forward_are_reported() {
+    on_partition(AGED, |it| async move {
+        let last = it.hosts().await.remove(2);
+        it.cluster.fleet().block_forwarding(&last, true);
+        it.pass(700).await;
+        assert_eq!(codes(&it).await, "PARTITION_NO_WRITES", "it is not reported");
+        it.cluster.fleet().block_forwarding(&last, false);
+        it.pass(90).await;
+        assert_eq!(codes(&it).await, "");
+    });
+}
+
+#[test]
+fn the_incident_names_the_step_for_a_node_that_exits_at_a_hole() {
+    on_partition(AGED, |it| async move {
+        let hosts = cut_with_holes(&it, 1).await;
+        it.cluster.fleet().upgrade(&hosts[0], "");
+        // Its supervisor gives up.
+        it.pass(20).await;
+        it.kill(&hosts[0]);
+        it.pass(60).await;
+        let told = it.ask("/health").await.to_string();
+        assert!(told.contains("append discontinuous log"), "{told}");
+        it.cluster.fleet().set_hole(&hosts[0], it.id, false);
+        it.start(&hosts[0]);
+        it.pass(60).await;
+        is_whole(&it).await;
     });
 }
 

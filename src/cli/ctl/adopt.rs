@@ -21,8 +21,8 @@ pub enum Command {
         #[arg(value_name = "HOST:PORT")]
         nodes: Vec<String>,
     },
-    /// Rebuild data partitions from surviving replicas after permanent loss of nodes or replicas.
-    /// Exits 0 once all recoverable data partitions are repaired.
+    /// Rebuild partitions from surviving replicas after permanent loss of nodes or replicas.
+    /// Exits 0 once all recoverable partitions are repaired.
     #[command(after_help = example!("recover 10.0.1.1:17310 10.0.1.2:17310"))]
     Recover {
         /// Each node that is lost or has lost replicas: HOST[:PORT], rack=[ZONE/]NAME or zone=NAME.

@@ -70,13 +70,14 @@ pub async fn recover(ctx: Ctx) -> Result<Reply, ApiError> {
         // A node that has just died counts as live for some seconds.
         Err(why) => return Ok(Reply::refused(&why, &()).with_verdict(Verdict::No)),
     };
-    let reports = master.reports();
+    let (moment, reports) = (master.moment(), master.reports());
+    let cluster = moment.view(&reports);
     for it in work.broken.iter().chain(&work.missing) {
         failed.extend(MOVES.require(&reports, &it.left).err().map(|why| (it.of, why)));
     }
     let mut known = work.broken;
     known.retain(|it| !unreachable.contains_key(&it.of));
-    let mut view = RecoveryView::of(&master.state(), &known, work.incomplete.len());
+    let mut view = RecoveryView::of(&cluster, &known, work.incomplete.len());
     view.ok &= unreachable.is_empty();
     failed.extend(unreachable.iter().map(|(of, host)| (*of, no_known_survivor(host))));
     view.add(&master.state(), &work.missing, work.incomplete_meta.len(), &failed);

@@ -10,9 +10,11 @@ use crate::plan::life::Life;
 use crate::plan::margin::quorum;
 use crate::plan::moves::allowed::{lacks_replica, stalls_pair};
 use crate::plan::moves::attempts::Paused;
+use crate::plan::moves::gate::permit_meta_by_force;
 use crate::plan::partition::{Partition, is_lost, is_reported, is_stuck, life};
 use crate::plan::volume::may_be_removed;
 use crate::state::State;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -99,11 +101,23 @@ fn look<P: Partition>(
     // A meta replica without a leader calls itself unavailable.
     let lives = |host: &&&String| match P::KIND {
         PartitionKind::Data => life(cluster, partition, host) == Life::Live,
-        PartitionKind::Meta => is_reported(cluster, partition, host),
+        PartitionKind::Meta => {
+            is_reported(cluster, partition, host) && !is_stuck(cluster, partition, host)
+        }
     };
     let left = stay.iter().filter(lives).map(|host| (*host).clone()).collect();
     let broken = Broken { of, volume, lost: lost.into_iter().cloned().collect(), left };
     (!broken.lost.is_empty()).then(|| (broken, quorum(partition, stay.len()).holds()))
+}
+
+/// Asks the gate about a meta partition ahead of its moves, for the preview.
+pub fn may_be_forced(cluster: &Cluster<'_>, broken: &Broken) -> Result<(), ApiError> {
+    let (kind, id) = broken.of;
+    let Some(mp) = cluster.state.meta_partitions.get(&id).filter(|_| kind == PartitionKind::Meta)
+    else {
+        return Ok(());
+    };
+    broken.lost.iter().try_for_each(|host| permit_meta_by_force(cluster, mp, host).map(drop))
 }
 
 /// A host that may still have the last replica of a data partition: it is unreachable, but was not named as lost.
@@ -128,7 +142,7 @@ pub fn has_left(past: &PastMove, actor: &str, addr: &str) -> bool {
     past.last.actor == actor && past.last.from == addr
 }
 
-/// Meta partitions whose lost replica the recovery has removed, and the node that is to get it again.
+/// Meta partitions whose lost replica the recovery has removed, and the node that had it.
 pub(crate) fn incomplete_meta(
     cluster: &Cluster<'_>,
     actor: &str,
@@ -138,10 +152,9 @@ pub(crate) fn incomplete_meta(
     let past = state.past_moves.values().filter(|past| past.kind == PartitionKind::Meta);
     let ours = past.filter(|past| named.iter().any(|addr| has_left(past, actor, addr)));
     let is_short = |past: &&Arc<PastMove>| {
-        state
-            .meta_partitions
-            .get(&past.partition)
-            .is_some_and(|mp| mp.hosts.len() < usize::from(mp.replica_num))
+        state.meta_partitions.get(&past.partition).is_some_and(|mp| {
+            mp.hosts.len() < usize::from(mp.replica_num) || unverified(state, mp.key()).is_some()
+        })
     };
     ours.filter(is_short).map(|past| (past.partition, past.last.from.clone())).collect()
 }

@@ -2,12 +2,14 @@
 
 pub(crate) mod stranded;
 
-use super::rules::{Broken, holds_up};
+use super::rules::{Broken, holds_up, may_be_forced};
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::moves::abandon::abandon;
-use crate::master::moves::meta::{add_meta_replica, delete_meta_replica};
+use crate::master::moves::meta::{
+    add_any_meta_replica, add_meta_replica, delete_meta_replica, force_out_meta_replica,
+};
 use crate::master::moves::replica_meta::add_one;
 use crate::master::moves::replicas::{Deletion, delete_data_replica, makes_way};
 use crate::model::{PartitionKey, PartitionKind, Task};
@@ -20,8 +22,8 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::time::Duration;
 
-/// Clients wait no longer for a reply. What is not done by then is done at the next request.
-const WITHIN: Duration = Duration::from_secs(20);
+/// With the wait for the lost nodes' reports, clients wait no longer. What is not done by then is done at the next request.
+const WITHIN: Duration = Duration::from_secs(15);
 const AT_A_TIME: usize = 16;
 
 /// What there is to do.
@@ -49,8 +51,7 @@ pub async fn carry_out(
     work: &Work,
 ) -> BTreeMap<PartitionKey, ApiError> {
     let (until, failed) = (master.env.now() + WITHIN, Mutex::new(BTreeMap::new()));
-    let usable =
-        work.broken.iter().filter(|it| it.of.0 == PartitionKind::Data && !it.left.is_empty());
+    let usable = work.broken.iter().filter(|it| !it.left.is_empty());
     let forced = usable.map(|it| (it, true)).chain(work.missing.iter().map(|it| (it, false)));
     let all = async {
         each(
@@ -64,14 +65,9 @@ pub async fn carry_out(
             .map(|id| ((PartitionKind::Data, *id), add(master, actor, *id, &work.named)));
         each(&failed, data.collect()).await;
         let meta = work.incomplete_meta.iter();
-        each(
-            &failed,
-            meta.map(|(id, on)| {
-                ((PartitionKind::Meta, *id), add_meta_replica(master, actor, *id, on))
-            })
-            .collect(),
-        )
-        .await;
+        let meta =
+            meta.map(|(id, on)| ((PartitionKind::Meta, *id), add_meta(master, actor, *id, on)));
+        each(&failed, meta.collect()).await;
     };
     let _ = master.env.until(until, all).await;
     failed.into_inner()
@@ -102,23 +98,28 @@ async fn take_off(
     if !is_forced {
         MOVES.require(&master.reports(), broken.left.iter().chain(&broken.lost))?;
     }
+    if is_forced {
+        may_be_forced(&master.moment().view(&master.reports()), broken)?;
+    }
     let mut lost = broken.lost.clone();
     let under_way = || master.state().moves.get(&broken.of).cloned();
     // Its own removal of an earlier request comes first.
     lost.sort_by_key(|addr| under_way().is_none_or(|mv| mv.from != *addr));
     for addr in &lost {
-        if kind == PartitionKind::Meta {
+        if kind == PartitionKind::Meta && !is_forced {
             delete_meta_replica(master, actor, id, addr, false).await?;
             continue;
         }
         let is_own =
             |mv: &crate::model::Move| mv.task == Task::Remove && mv.from == *addr && mv.raft_force;
-        let in_the_way = under_way()
-            .filter(|mv| is_forced && !is_own(mv) && !makes_way(&master.state(), id, actor));
+        let yields = kind == PartitionKind::Data && makes_way(&master.state(), id, actor);
+        let in_the_way = under_way().filter(|mv| is_forced && !is_own(mv) && !yields);
         if let Some(mv) = in_the_way.filter(|_| !mutant!("a move holds up the recovery")) {
             abandon(master, actor, &mv).await?;
         }
-        if master.state().data_partitions.get(&id).is_some_and(|dp| dp.has_host(addr)) {
+        if kind == PartitionKind::Meta {
+            force_out_meta_replica(master, actor, id, addr).await?;
+        } else if master.state().data_partitions.get(&id).is_some_and(|dp| dp.has_host(addr)) {
             delete_data_replica(
                 master,
                 actor,
@@ -132,6 +133,17 @@ async fn take_off(
     // They may lead alone now, and say so in their next reports.
     broken.left.iter().for_each(|left| send_heartbeat_now(master, kind, left));
     Ok(())
+}
+
+/// A node that runs gets its replica again.
+async fn add_meta(master: &Master, actor: &str, id: PartitionId, on: &str) -> Result<(), ApiError> {
+    let (state, now) = (master.state(), master.env.now().0);
+    let is_free = state.meta_partitions.get(&id).is_some_and(|it| !it.has_host(on));
+    match master.reports().liveness(PartitionKind::Meta, on, now).is_active() && is_free {
+        true => add_meta_replica(master, actor, id, on).await,
+        false if state.moves.contains_key(&(PartitionKind::Meta, id)) => Ok(()),
+        false => add_any_meta_replica(master, actor, id, on).await,
+    }
 }
 
 async fn add(

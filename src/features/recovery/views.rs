@@ -1,7 +1,8 @@
 //! What is lost and what is left, as text for people and as JSON.
 
-use super::rules::Broken;
+use super::rules::{Broken, may_be_forced};
 use crate::model::{PartitionKey, PartitionKind};
+use crate::plan::cluster::Cluster;
 use crate::state::State;
 use crate::wire::reply::{ApiError, printable, quoted};
 use serde::Serialize;
@@ -23,7 +24,9 @@ pub struct RecoveryView {
     pub incomplete: usize,
     /// Data partitions without any replica.
     pub lost: Vec<String>,
-    /// Meta partitions without a majority.
+    /// Meta partitions that can go on with the replicas that are left.
+    pub usable_meta: Vec<String>,
+    /// Other meta partitions without a majority.
     pub meta: Vec<String>,
     /// Partitions that work, and whose replica a running node has lost.
     pub missing: Vec<String>,
@@ -32,7 +35,8 @@ pub struct RecoveryView {
 }
 
 impl RecoveryView {
-    pub fn of(state: &State, broken: &[Broken], incomplete: usize) -> Self {
+    pub fn of(cluster: &Cluster<'_>, broken: &[Broken], incomplete: usize) -> Self {
+        let state = cluster.state;
         let mut view = Self { incomplete, ..Self::default() };
         for broken in broken {
             let volume = state.volumes.get(&broken.volume).map_or("", |volume| &volume.name);
@@ -41,13 +45,20 @@ impl RecoveryView {
                 let _ = write!(line, ", on {}", broken.left.join(", "));
             }
             let group = match (broken.of.0, broken.left.is_empty()) {
-                (PartitionKind::Meta, _) => &mut view.meta,
+                (PartitionKind::Meta, true) => &mut view.meta,
+                (PartitionKind::Meta, false) => match may_be_forced(cluster, broken) {
+                    Ok(()) => &mut view.usable_meta,
+                    Err(why) => {
+                        let _ = write!(line, ": {}", why.text());
+                        &mut view.meta
+                    }
+                },
                 (PartitionKind::Data, true) => &mut view.lost,
                 (PartitionKind::Data, false) => &mut view.usable,
             };
             group.push(line);
         }
-        view.ok = view.usable.is_empty() && incomplete == 0;
+        view.ok = view.usable.is_empty() && view.usable_meta.is_empty() && incomplete == 0;
         view
     }
 
@@ -80,13 +91,14 @@ impl RecoveryView {
 
     pub fn text(&self) -> String {
         let mut text = match self.ok {
-            true if self.lost.is_empty() && self.meta.is_empty() => "OK: no data partition is awaiting recovery from these nodes\n".to_owned(),
+            true if self.lost.is_empty() && self.meta.is_empty() => "OK: no partition is awaiting recovery from these nodes\n".to_owned(),
             true => "nothing to do: the partitions below cannot be recovered, and no other one is awaiting recovery from these nodes\n".to_owned(),
             false => "not done: with --yes, each partition continues on its surviving replicas. Writes that only the lost nodes had are lost\n".to_owned(),
         };
         for (title, lines) in [
             ("data partitions to recover from surviving replicas", &self.usable),
             ("data partitions with no surviving replica", &self.lost),
+            ("meta partitions to recover from surviving replicas", &self.usable_meta),
             (
                 "meta partitions without quorum (start one of their nodes with its old directories)",
                 &self.meta,

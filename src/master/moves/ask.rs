@@ -146,8 +146,12 @@ impl Group for Hosts<'_> {
         let remove_peer = peer.clone();
         if kind == PartitionKind::Meta {
             let auto_remove = !mutant!("a meta member is removed only once");
-            let request =
-                RemoveMetaPartitionRaftMemberRequest { partition_id: id, remove_peer, auto_remove };
+            let request = RemoveMetaPartitionRaftMemberRequest {
+                partition_id: id,
+                remove_peer,
+                auto_remove,
+                force,
+            };
             return self.call(host, Opcode::REMOVE_META_PARTITION_RAFT_MEMBER, request).await;
         }
         let repairing_status = Replicas { master, id }.refuse_appends();

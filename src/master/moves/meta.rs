@@ -7,6 +7,7 @@ use crate::env::Purpose;
 use crate::ids::PartitionId;
 use crate::limits;
 use crate::master::Master;
+use crate::master::live::Live;
 use crate::master::moves::replicas::{commit_request, same_move, wait_for_move, wait_until_free};
 use crate::model::{MetaPartition, Move, PartitionKey, PartitionKind, Task};
 use crate::plan::cluster::Cluster;
@@ -154,6 +155,45 @@ pub async fn delete_meta_replica(
     let number =
         commit_request(master, actor, term, |it, txn| it.delete_meta(txn, id, addr, force)).await?;
     wait_for_move(master, (PartitionKind::Meta, id), number, term).await
+}
+
+/// Deletes a replica of a meta partition that has no quorum.
+///
+/// # Errors
+/// No complete replica would stay, a node is too old, or another move is under way.
+pub(crate) async fn force_out_meta_replica(
+    master: &Master,
+    actor: &str,
+    id: PartitionId,
+    addr: &str,
+) -> Result<(), ApiError> {
+    let (term, key) = (master.ready_term().ok_or(errors::NO_LEADER)?, (PartitionKind::Meta, id));
+    let removes = |mv: &Move| mv.raft_force && mv.from == addr;
+    if let Some(outcome) = same_move(master, key, removes, term).await {
+        return outcome;
+    }
+    let number =
+        commit_request(master, actor, term, |it, txn| it.force_meta(txn, id, addr)).await?;
+    wait_for_move(master, key, number, term).await
+}
+
+/// Adds a replica of a meta partition on the best node, in place of one that has left `from`.
+///
+/// # Errors
+/// As [`add_meta_replica`].
+pub(crate) async fn add_any_meta_replica(
+    master: &Master,
+    actor: &str,
+    id: PartitionId,
+    from: &str,
+) -> Result<(), ApiError> {
+    let (moment, mp) = (master.moment(), meta_partition_record(master, id)?);
+    let mut random = || master.env.entropy.next_u64(Purpose::Placement);
+    let to = {
+        let Live { reports, selectors, .. } = &mut *master.live();
+        target::choose(&moment.view(reports), selectors, &mp, (from, None), &mut random)?
+    };
+    add_meta_replica(master, actor, id, &to.addr).await
 }
 
 /// Moves a replica of a meta partition. Returns when the new replica is created. Once the old

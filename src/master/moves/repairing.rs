@@ -33,7 +33,11 @@ pub(crate) async fn end_repairing(master: &Master, id: PartitionId) {
 
 /// Sets the flag of a partition that hides a replica from clients.
 pub(crate) async fn protect_hidden(master: &Master, id: PartitionId) {
-    let is_set = |it: &DataPartitionReports| it.replicas.iter().all(|it| it.contents.is_repairing);
+    let probed = master.live().reports.probed.clone();
+    let is_stuck = |addr: &str| probed.stuck((PartitionKind::Data, id), addr).is_some();
+    let is_set = |it: &DataPartitionReports| {
+        it.replicas.iter().all(|it| it.contents.is_repairing || is_stuck(&it.addr))
+    };
     if master.mirror.get().is_none()
         && (Replicas { master, id }).refuse_appends()
         && !master.live().reports.data_partition(id).is_some_and(is_set)
@@ -45,9 +49,11 @@ pub(crate) async fn protect_hidden(master: &Master, id: PartitionId) {
 /// The same for all that have a raft leader.
 pub(crate) async fn protect_all_hidden(master: &Master, term: Term) {
     let moment = master.moment();
-    let (state, damaged) = (&moment.state, moment.state.damage.keys());
-    let hiding = damaged
-        .filter_map(|id| state.data_partitions.get(id))
+    let (state, probed) = (&moment.state, master.live().reports.probed.clone());
+    let stuck = probed.all_stuck().filter(|it| it.0.0 == PartitionKind::Data).map(|it| it.0.1);
+    let hiding = BTreeSet::from_iter(state.damage.keys().copied().chain(stuck))
+        .into_iter()
+        .filter_map(|id| state.data_partitions.get(&id))
         .filter(|dp| hides_replica(state, dp));
     let has_leader =
         |dp: &DataPartition| leader(&moment.view(&master.live().reports), dp).is_some();

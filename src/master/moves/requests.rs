@@ -282,6 +282,16 @@ impl Requests<'_> {
         start(txn, mv).map_err(|()| moving())
     }
 
+    /// Deletes a meta replica whose raft group has no quorum. Its move asks the gate.
+    pub fn force_meta(&self, txn: &mut Txn, id: PartitionId, addr: &str) -> Result<u64, ApiError> {
+        let (_, actor, wall, term) = self.parts();
+        let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
+        let from_id = member_id(&mp.peers, addr).ok_or_else(|| meta::allowed::unknown(addr))?;
+        let base = Move { raft_force: true, ..asked_meta(&mp, actor, wall, term) };
+        txn.put(MetaPartition { offline_peer_id: from_id.0, ..MetaPartition::clone(&mp) });
+        start(txn, removal(addr, from_id, base)).map_err(|()| moving())
+    }
+
     /// Moves a meta replica to the node that was chosen for it.
     pub fn migrate_meta(
         &self,

@@ -12,7 +12,9 @@ use crate::model::{Divergence, MetaPartition, PartitionKey, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::copies::{is_complete, unverified};
 use crate::plan::meta_agreement::{Groups, Sample, Samples, Verdict, agree};
-use crate::plan::partition::{leader, live_hosts};
+use crate::plan::partition::{Partition, leader, live_hosts};
+use crate::plan::power_loss::PowerLoss;
+use crate::plan::stuck::Sign;
 use crate::wire::reply::{ApiError, errors};
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
 use futures::future::join_all;
@@ -67,8 +69,11 @@ pub(crate) async fn compare(
     let moment = master.moment();
     let mp = moment.state.meta_partitions.get(&id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
     let new = unverified(&moment.state, (PartitionKind::Meta, id));
-    let is_up =
-        |host: &str| !master.live().is_inactive(PartitionKind::Meta, host, master.env.now());
+    let probed = master.live().reports.probed.clone();
+    let is_up = |host: &str| {
+        !master.live().is_inactive(PartitionKind::Meta, host, master.env.now())
+            && probed.suspect(mp.key(), host).is_none()
+    };
     let old = mp.hosts.iter().map(String::as_str).filter(|it| Some(*it) != new && is_up(it));
     let mut hosts = Vec::from_iter(old.chain(copy));
     let mut all = Samples::new();
@@ -96,12 +101,32 @@ pub(crate) async fn compare(
             && look < LOOKS_MAX
             && samples.values().any(|it| agree(&of_copy, it).is_none());
         if let Some(groups) = Groups::of(&samples).filter(|_| !is_copy_open) {
-            let partition = record(master, mp, &samples, groups.verdict()).await?;
+            let partition = record(master, mp, &samples, verdict(master, mp, &groups)).await?;
             return Ok(Comparison { partition, samples, of_copy, receiving });
         }
         master.env.sleep(BETWEEN_LOOKS).await;
     }
     Err(ApiError::internal(format!("meta partition {id} is too busy to compare its replicas")))
+}
+
+/// After a power cut, a follower may apply entries again that its snapshot already has. Clients have seen only what
+/// the leader has, and have built on that.
+fn verdict(master: &Master, mp: &MetaPartition, groups: &Groups) -> Verdict {
+    let (moment, known) = (master.moment(), mp.divergence.as_deref());
+    let deviating = || {
+        let loss = PowerLoss::of(&moment.state, moment.wall_secs)?;
+        let since = known.map_or(moment.wall_secs, |it| it.since);
+        match known.filter(|it| !it.deviating.is_empty()) {
+            _ if !loss.meta_partitions.contains(&mp.partition_id.0) => None,
+            Some(it) => Some(it.deviating.clone()),
+            None if !loss.is_close_to(since) => None,
+            None => groups.apart_from(&leader(&moment.view(&master.reports()), mp)?),
+        }
+    };
+    match groups.verdict() {
+        Verdict::Disputed => deviating().map_or(Verdict::Disputed, Verdict::Deviate),
+        verdict => verdict,
+    }
 }
 
 /// Stores a verdict about the replicas in `samples`. What is known of the others stands.
@@ -112,7 +137,10 @@ async fn record(
     verdict: Verdict,
 ) -> Result<Arc<MetaPartition>, ApiError> {
     let known = mp.divergence.as_deref();
-    let saw_all = mp.hosts.iter().all(|it| samples.contains_key(it));
+    let has_forked = |host: &str| {
+        master.live().reports.probed.stuck(mp.key(), host).is_some_and(|it| it.sign == Sign::Forked)
+    };
+    let saw_all = mp.hosts.iter().all(|it| samples.contains_key(it) || has_forked(it));
     let deviating = match verdict {
         Verdict::Agree if saw_all && known.is_some_and(|it| !it.has_equal_counts) => {
             return store(master, mp, None).await;

@@ -3,7 +3,7 @@
 use crate::master::Master;
 use crate::master::divergence::check_heir;
 use crate::model::{PartitionKey, PartitionKind};
-use crate::plan::copies::is_complete;
+use crate::plan::copies::may_lead;
 use crate::plan::leaders::{Transfer, spread};
 use crate::wire::opcode::Opcode;
 use crate::wire::task::Subject;
@@ -21,9 +21,9 @@ pub async fn balance_meta_leaders(master: &Master, nodes: &BTreeSet<String>) {
     }
 }
 
-/// Asks a replica to lead its raft group, unless it is incomplete.
+/// Asks a replica to lead its raft group, unless it is incomplete or hidden.
 pub(crate) async fn ask_to_lead(master: &Master, (kind, id): PartitionKey, addr: &str) {
-    if !is_complete(&master.state(), (kind, id), addr) {
+    if !may_lead(&master.state(), (kind, id), addr) {
         return;
     }
     if let Err(why) = check_heir(master, (kind, id), addr).await {

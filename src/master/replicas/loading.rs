@@ -4,6 +4,7 @@ use crate::go::List;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::master::Master;
 use crate::master::checks::{Check, due};
+use crate::master::probes::is_suspicious;
 use crate::master::replica::on;
 use crate::model::PartitionKind;
 use crate::plan::data_partition;
@@ -123,6 +124,9 @@ pub async fn load_meta_partition(master: &Master, id: PartitionId) {
     let found = compare(record.hosts.len(), &answers);
     let mut live = master.live();
     live.loads.suspects.extend(counts_differ(&answers).then_some(id));
+    if is_suspicious(live.loads.responses.get(&id).map_or(&[], |it| it), &answers) {
+        live.probes.want((PartitionKind::Meta, id), master.env.now().0);
+    }
     live.loads.responses.insert(id, answers.into());
     let Some(differences) = found else { return };
     if differences.are_none() || record.is_recover {

@@ -162,9 +162,9 @@ impl Backlog {
             self.topology = (level, places.map(|it| (it.0, it.1.to_owned())).collect());
             self.scan_at = Duration::ZERO;
         }
-        for (id, ..) in layout.cluster.reports.probed.all_stuck().filter(|it| it.2.is_expendable) {
-            if !self.entries.contains_key(&(PartitionKind::Data, id)) {
-                self.touch((PartitionKind::Data, id));
+        for (key, ..) in layout.cluster.reports.probed.all_stuck().filter(|it| it.2.is_expendable) {
+            if !self.entries.contains_key(&key) {
+                self.touch(key);
             }
         }
         self.follow_nodes(layout);

@@ -30,11 +30,14 @@ pub(super) struct Choice<'s> {
 }
 
 /// The last replica that left without a replacement was removed by `heal`, and clients have forgotten its node. A new
-/// replica there would wait for that as a silent member, beside which a single one commits nothing.
+/// data replica there would wait for that as a silent member, beside which a single one commits nothing.
 fn is_refilled_now(cluster: &Cluster<'_>, key: PartitionKey) -> bool {
     let mut past = cluster.state.past_moves.values().rev();
     let last = past.find(|it| (it.kind, it.partition) == key && it.last.task == Task::Remove);
-    let renewal = renewal_secs(cluster.reports, cluster.now).unsigned_abs();
+    let renewal = match key.0 {
+        PartitionKind::Data => renewal_secs(cluster.reports, cluster.now).unsigned_abs(),
+        PartitionKind::Meta => 0,
+    };
     last.is_some_and(|it| {
         it.last.actor == actor(Duty::Heal) && it.ended.abs_diff(cluster.wall_secs) >= renewal
     })
@@ -227,8 +230,9 @@ impl Planner<'_> {
     pub(super) fn check_pauses(&self, part: &Part<'_>, duty: Duty) -> Result<(), Obstacle> {
         let (cluster, (kind, id)) = (&self.layout.cluster, part.key);
         let meta = cluster.state.meta_partitions.get(&id).filter(|_| kind == PartitionKind::Meta);
+        let only_adds = part.replicas.len() < part.count && self.layout.faulty(part).is_none();
         let is_early = self.history.backs_off(part.key, duty)
-            || meta.is_some_and(|it| is_time(it, cluster.wall_secs).is_err());
+            || meta.is_some_and(|it| !only_adds && is_time(it, cluster.wall_secs).is_err());
         let addr = |it: Replica| self.layout.nodes[it.node].addr;
         let hosts = part.replicas.iter().copied().map(addr);
         let only =

@@ -195,7 +195,7 @@ impl<'a> Layout<'a> {
             } else if node.broken_disks.contains(&path) || node.failing.contains(&id.0) {
                 Some(Cause::DiskBroken)
             } else if is_stuck {
-                let stuck = cluster.reports.probed.stuck(id, host);
+                let stuck = cluster.reports.probed.stuck(partition.key(), host);
                 stuck.filter(|it| it.is_expendable).map(|_| Cause::ReplicaLost)
             } else {
                 // A meta replica also reports itself as unavailable while it knows no leader.

@@ -27,7 +27,7 @@ use crate::fence::{self, APPENDS_CONTINUE};
 use crate::life::Life;
 use crate::model::{DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
 use crate::mutants::mutant;
-use crate::partition::{life, may_be_loading};
+use crate::partition::{is_stuck, life, may_be_loading};
 use crate::quorum::Quorum;
 use crate::volume::may_be_removed;
 use crate::waits::Reason;
@@ -225,6 +225,7 @@ fn withdrawn(view: &View<'_>, dp: &DataPartition) -> Option<Action> {
                 && (is_lost()
                     || (cluster.heard_data_node(host).1.is_active()
                         && (cause == Some(Cause::DiskBroken)
+                            || is_stuck(cluster, dp, host)
                             || !may_be_loading(cluster, PartitionKind::Data, host))))
         };
         life(cluster, dp, host) == Life::Dead && !is_replaced()

@@ -9,7 +9,7 @@
 mod meta;
 mod whole;
 
-pub use meta::permit_meta;
+pub use meta::{permit_meta, permit_meta_by_force};
 pub use whole::{permit_cleaning, permit_deletion};
 
 use super::Ask;

@@ -151,7 +151,7 @@ pub fn step(
     if leftover.may_copy && at.now < known.since + COPY_ENDS_WITHIN {
         return Err((Reason::LateCopy, Some(known.since + COPY_ENDS_WITHIN)));
     }
-    // Without a leader nobody knows whether it votes, and no command forces a meta group.
+    // Without a leader nobody knows whether it votes, and v3.5.3 cannot force a meta group.
     if leftover.kind == PartitionKind::Meta && leftover.doubtful && at.is_member.is_none() {
         return Err((Reason::MembersUnknown, None));
     }

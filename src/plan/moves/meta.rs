@@ -14,7 +14,7 @@ pub mod target;
 #[cfg(test)]
 mod tests;
 
-use super::gate::{Basis, Proof, Refusal, permit_meta};
+use super::gate::{Basis, Proof, Refusal, permit_meta, permit_meta_by_force};
 use super::movable::{Effect, Movable, MoveOf, Stamp, is_relieved, leftover};
 use super::{
     Action, AfterAnswer, Answer, Ask, MoveChange, Reached, advance, attempts, finish, source, wait,
@@ -24,7 +24,7 @@ use super::{BACK_WITHIN, JOIN_TRIES, LATE_MAX, RETRY_LACKING_AFTER};
 use crate::capability::may_copy;
 use crate::life::Life;
 use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
-use crate::partition::{Partition, life};
+use crate::partition::{Partition, is_reported, is_stuck, life};
 use crate::quorum::Quorum;
 use crate::volume::may_be_removed;
 use crate::waits::Reason;
@@ -45,6 +45,7 @@ type View<'a> = MoveOf<'a, MetaPartition>;
 pub(super) fn action(view: &View<'_>, mp: &MetaPartition) -> Action {
     match view.mv.phase {
         Phase::Waiting => waiting(view, mp),
+        Phase::Leaving if view.mv.raft_force => forcing(view, mp),
         Phase::Leaving => leaving(view, mp),
         Phase::Joining => joining(view, mp),
         Phase::Creating => creating(view),
@@ -267,6 +268,22 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Action {
     Action::Ask(permit.remove(vec![leader], source(&mp.peers, mv), false))
 }
 
+/// The replicas that stay drop the member by themselves.
+fn forcing(view: &View<'_>, mp: &MetaPartition) -> Action {
+    let (mv, cluster) = (view.mv, &view.cluster);
+    if let Some(wait) = view.not_yet() {
+        return wait;
+    }
+    if is_reported(cluster, mp, &mv.from) && !is_stuck(cluster, mp, &mv.from) && !view.in_doubt() {
+        return Action::Change(failed(view, ApiError::internal(format!("{} is back", mv.from))));
+    }
+    match permit_meta_by_force(cluster, mp, &mv.from) {
+        Ok((permit, via)) => Action::Ask(permit.forget(via, source(&mp.peers, mv))),
+        Err(why) if view.in_doubt() => wait_to_remove(&mv.from, &why),
+        Err(why) => Action::Change(failed(view, why)),
+    }
+}
+
 fn joining(view: &View<'_>, mp: &MetaPartition) -> Action {
     let mv = view.mv;
     if mp.has_host(&mv.to.addr) {
@@ -378,6 +395,13 @@ fn retracting(view: &View<'_>, mp: &MetaPartition) -> Action {
     let (mv, cluster) = (view.mv, &view.cluster);
     if let Some(wait) = view.not_yet() {
         return wait;
+    }
+    // A single replica has no quorum beside a new member that is down.
+    if view.old_hosts().1 == 1
+        && view.leader().is_none()
+        && let Ok((permit, via)) = permit_meta_by_force(cluster, mp, &mv.to.addr)
+    {
+        return Action::Ask(permit.forget(via, mv.to.clone()));
     }
     let permit = match permit_meta(cluster, mp, &mv.to.addr, Basis::Rollback) {
         Ok(permit) => permit,

@@ -79,7 +79,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
             Phase::Leaving if self.in_doubt() => None,
             Phase::Leaving if is_relieved(mv) => self.has_source().then(|| retract(false)),
             Phase::Leaving => Some(cancelled),
-            // A meta replica cannot be removed without a majority.
+            // Before v3.6.0, a meta replica cannot be removed without a majority.
             Phase::Repairing if P::KIND == PartitionKind::Meta && self.needs_target() => None,
             Phase::Joining
             | Phase::Creating

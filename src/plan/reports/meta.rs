@@ -204,6 +204,7 @@ fn update(
         size: report.size,
         stats: report.stat_by_storage_class.to_vec(),
         migrate_stats: report.stat_by_migrate_storage_class.to_vec(),
+        store_mode: report.store_mode,
     };
     before != shown(replica)
 }

@@ -37,6 +37,8 @@ pub struct MetaContents {
     pub size: u64,
     pub stats: Vec<StatOfStorageClass>,
     pub migrate_stats: Vec<StatOfStorageClass>,
+    /// From v3.6.0 on.
+    pub store_mode: Option<u8>,
 }
 
 impl MetaPartitionReports {

@@ -82,7 +82,7 @@ pub struct Reports {
     pub withdrawals: withdrawals::Withdrawals,
     pub lag: lag::Lag,
     pub probed: Probed,
-    /// Data partitions that have passed no probe since most of their hosts restarted.
+    /// Partitions that have passed no probe since most of their hosts restarted.
     pub unprobed: usize,
     silent: Arc<Silent>,
     slow: Arc<Marks>,

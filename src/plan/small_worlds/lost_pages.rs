@@ -23,7 +23,14 @@ fn a_removal_lists_the_page_that_it_has_lost() {
         }
         let start = choose.one([0, page, 5 * page]);
         let offset = start + choose.one([0, 1, page - 1]);
-        let finding = Finding { extent: 9, offset, kind: FindingKind::Differs, nodes, certain };
+        let finding = Finding {
+            extent: 9,
+            offset,
+            kind: FindingKind::Differs,
+            nodes,
+            certain,
+            ..Finding::default()
+        };
         let mut damage = Damage { findings: vec![finding.clone()], ..Damage::default() };
         let staying = Vec::from_iter((1..replicas).map(node));
         let is_chosen = choose.flag();

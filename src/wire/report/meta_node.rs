@@ -61,6 +61,9 @@ pub struct MetaPartitionReport {
     pub local_peers: List<Peer>,
     /// Bit set: 1 cursor at the end, 2 memory full.
     pub read_only_reasons: u32,
+    /// From v3.6.0 on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub store_mode: Option<u8>,
 }
 
 /// Space used by one uid.

@@ -32,6 +32,16 @@ impl MetaPartitionLoadResponse {
         Some(&self.raft_info.raft_status).filter(|it| **it != RaftStatus::default())
     }
 
+    /// The status of a raft that runs, unless it is receiving a snapshot.
+    pub fn running_raft(&self) -> Option<&RaftStatus> {
+        self.raft_status().filter(|it| !it.stopped && !it.restoring_snapshot)
+    }
+
+    /// Its snapshot has entries that its raft log has lost. The next entry that it applies hides that.
+    pub fn is_ahead_of_log(&self) -> bool {
+        self.running_raft().is_some_and(|it| self.apply_id > it.index)
+    }
+
     /// It already shows the index and the counts of a snapshot that it has not stored yet.
     pub fn is_storing_snapshot(&self) -> bool {
         self.raft_status().map_or(self.committed_id < self.apply_id, |it| it.restoring_snapshot)
@@ -73,6 +83,17 @@ pub struct RaftStatus {
     /// By node id; only the leader has it.
     #[serde(with = "uint_keys")]
     pub replicas: Option<BTreeMap<u64, ReplicaStatus>>,
+}
+
+impl RaftStatus {
+    pub fn leads(&self) -> bool {
+        self.leader != 0 && self.leader == self.node_id.0
+    }
+
+    /// This leader has had a response to an append from that member, in its own term.
+    pub fn has_reached(&self, member: NodeId) -> bool {
+        self.replicas.as_ref().and_then(|it| it.get(&member.0)).is_some_and(|it| it.r#match > 0)
+    }
 }
 
 /// What the leader knows of a member.

@@ -61,6 +61,9 @@ pub struct RemoveMetaPartitionRaftMemberRequest {
     /// Without it, v3.6.0 refuses to remove a member that is gone already.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub auto_remove: bool,
+    /// v3.6.0: the node drops the member by itself, and logs nothing. Earlier releases ignore it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 /// 0x49.
@@ -90,6 +93,15 @@ pub struct ListMultipartsRequest {
     pub pid: PartitionId,
     /// The most uploads to list.
     pub max: u64,
+}
+
+/// 0xAC, without a task around it. It goes through the raft log, also for no numbers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct GetUniqIdRequest {
+    pub vol: String,
+    pub pid: PartitionId,
+    pub num: u32,
 }
 
 /// 0x93, without a task around it.

@@ -16,6 +16,7 @@ from . import (
     incidents,
     leader,
     meta,
+    meta_logs,
     meta_scrub,
     moves,
     overload,
@@ -30,6 +31,11 @@ YOUNG = Layout("young", 1, 100 * MIB)
 IDLE = Layout("idle", 1, 1100 * MIB)
 FULL = Layout("full", 1, 100 * MIB)
 META = Layout("meta", 1, 2 * MIB)
+FORKED = Layout("forked", 1, 2 * MIB)
+PASSED = Layout("passed", 1, 2 * MIB)
+TWICE = Layout("twice", 1, 2 * MIB)
+STORED = Layout("stored", 1, 2 * MIB)
+ALONE = Layout("alone", 1, 2 * MIB)
 LEADER = Layout("leader", 1, 16 * MIB)
 ROLLING = Layout("rolling", 1, 16 * MIB)
 SCRUB = Layout("scrub", 8, 8 * MIB)
@@ -81,6 +87,11 @@ CASES = [
     Case("kill-master", "kill the leading master in each phase", FAULTS, failures.master, False),
     Case("kill-target", "kill the target during the copy", FAULTS, failures.target, False),
     Case("kill-host", "kill an old host during the copy", FAULTS, failures.old_host, False),
+    Case("meta-fork", "a replica returns with a longer log", FORKED, meta_logs.fork, False),
+    Case("meta-fork-busy", "the others have passed it", PASSED, meta_logs.passed_fork, False),
+    Case("meta-forks", "two cuts fork two logs", TWICE, meta_logs.two_forks, False),
+    Case("meta-snapshot", "all logs end before a snapshot", STORED, meta_logs.snapshot),
+    Case("meta-recover", "two meta nodes are lost", ALONE, meta_logs.recover, False),
     Case("heal", "a data and a meta node stay dead", PILOTED, autopilot.heal, False),
     Case("scrub-removed", "find and repair a removed extent", SCRUB, scrub.removed_file, False),
     Case("incidents", "lose a node, a disk and the quorum", SCRUB, incidents.failures, False),

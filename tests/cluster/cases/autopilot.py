@@ -36,7 +36,7 @@ def heal(run: Run, volume: Volume) -> None:
         nodes = masters.data_node_ids()
         return {it for node in nodes for it in cluster.directory(node).glob("disk/datapartition_*")}
 
-    with _duty(cluster, "heal"), _checked(volume, 3, may_fail=True):
+    with duty_on(cluster, "heal"), _checked(volume, 3, may_fail=True):
         losses = "--lose", f"node={data},{meta}"
         rehearsal = json.loads(cluster.command("rehearse", *losses, "--json")[1])
         earlier, began = replicas(), time.monotonic()
@@ -66,7 +66,7 @@ def join(run: Run, volume: Volume) -> None:
             volume.bytes_on(node) >= volume.layout.size for node in EMPTY_DATA_NODES
         )
 
-    with _checked(volume, 3), _duty(cluster, "balance"):
+    with _checked(volume, 3), duty_on(cluster, "balance"):
         for node in EMPTY_DATA_NODES:
             disk = cluster.directory(node) / "disk"
             disk.mkdir(parents=True)
@@ -95,7 +95,7 @@ def memory(run: Run, volume: Volume) -> None:
     cluster.kill(node)
     cluster.start(node, totalMem=str(32 << 20))
     try:
-        with _duty(cluster, "space"):
+        with duty_on(cluster, "space"):
             _until(volume, f"{node} to lose a replica", lambda: bool(before - held()))
     finally:
         cluster.kill(node)
@@ -138,7 +138,7 @@ def _until(volume: Volume, what: str, holds: Callable[[], bool]) -> None:
 
 
 @contextlib.contextmanager
-def _duty(cluster: Cluster, duty: str) -> Iterator[None]:
+def duty_on(cluster: Cluster, duty: str) -> Iterator[None]:
     code, output = cluster.ctl("autopilot", "set", duty, "on", "--wait", "1m")
     require(code == 0, output)
     try:

@@ -56,7 +56,8 @@ pub fn start(
         let (mut term, mut elected) = (None, Duration::ZERO);
         loop {
             env.sleep(ASKS_EVERY).await;
-            if stream.chance(200) {
+            // The answer costs a probe of each partition of the node, and so opens connections.
+            if stream.chance(200) && !watch.is_resting() {
                 let is_replayed = replays.iter().any(|it| it.contains(&cluster.world().now()));
                 stopping::ask(&env, &mut stream, &cluster, &watch, is_replayed).await;
             }

@@ -7,9 +7,10 @@ use crate::checks::bytes::{has, lacks};
 use crate::checks::diff::written;
 use crate::nodes::{Cause, Fleet, Holding, Page};
 use cfs_master::ids::PartitionId;
+use cfs_master::model::Finding;
 use cfs_master::state::State;
 use cfs_master::view::client;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const STATUS: &str = "/scrub/status?format=json";
@@ -21,6 +22,8 @@ pub(super) struct Told {
     /// The pages that all hosts have lost together. The scrub after their restart finds no difference, even if a
     /// later copy gets the page from the raft log.
     lost_by_all: Vec<(PartitionId, Page, Option<Cause>)>,
+    /// The pages that were found to differ when no restart explained it.
+    unexplained: BTreeSet<(PartitionId, Page)>,
     /// Since when clients are sent to the wrong hosts.
     misled: BTreeMap<PartitionId, Duration>,
 }
@@ -29,6 +32,8 @@ impl Told {
     pub fn committed(&mut self, fleet: &Fleet, last: &State, state: &State) {
         for (id, damage) in written(&last.damage, &state.damage) {
             let all = fleet.holdings(id.0).by_node;
+            let unexplained = damage.findings.iter().filter(|it| it.suspects.is_empty());
+            self.unexplained.extend(unexplained.map(|it| (*id, (it.extent, it.offset / 4_096))));
             for finding in damage.findings.iter().filter(|it| it.certain) {
                 let page = (finding.extent, finding.offset / 4_096);
                 let is_wrong =
@@ -109,12 +114,17 @@ impl Run {
         let (shown, hidden): (Vec<_>, Vec<_>) =
             live.partition(|(addr, _)| told.iter().any(|it| it == addr));
         let is_found = |(page, cause): &(Page, Option<Cause>)| {
-            // A proof of an earlier difference says nothing about a later fault in the same page.
+            // A verdict on an earlier difference says nothing about a later fault in the same page.
             let is_later = matches!(cause, Some(Cause::Power(at) | Cause::Silent(at)) if at / 1_000_000_000 > damage.since);
-            damage
-                .findings
-                .iter()
-                .any(|it| (it.extent, it.offset / 4_096) == *page && !(it.certain && is_later))
+            // Rot that is first seen after another host's restart looks like that host's lost write. So does its copy.
+            let is_disguised = matches!(cause, Some(Cause::Silent(_) | Cause::Inherited))
+                && !self.told.unexplained.contains(&(id, *page));
+            let is_excused = |it: &Finding| match it.suspects.is_empty() {
+                true => it.certain && is_later,
+                false => is_later || is_disguised,
+            };
+            let mut findings = damage.findings.iter();
+            findings.any(|it| (it.extent, it.offset / 4_096) == *page && !is_excused(it))
         };
         let lacking = shown.iter().flat_map(|it| lacks(&it.1)).filter(is_found).map(|it| it.0);
         let lacking =

@@ -100,7 +100,9 @@ impl Run {
         )?;
 
         if Stream::new(self.options.seed, &["rest"]).chance(RESTS_PER_MILLE) {
+            self.observer.watch().set_resting(true);
             self.rest().await?;
+            self.observer.watch().set_resting(false);
         }
         if !self.lost_nodes().is_empty() {
             self.follow_advice(&env).await?;

@@ -34,6 +34,7 @@ struct Inner {
     /// Each newer state that a master has had, until the observer takes it, and the index of the last.
     states: (Vec<Held<State>>, u64),
     snapshots: u64,
+    is_resting: bool,
     found: Option<Violation>,
 }
 
@@ -159,6 +160,15 @@ impl Watch {
         inner.note(judged.map_err(|violation| {
             Violation::new(violation.invariant, format!("{target}: {}", violation.text))
         }));
+    }
+
+    /// Nobody is to ask for anything that makes masters work.
+    pub fn is_resting(&self) -> bool {
+        self.0.lock().expect("lock").is_resting
+    }
+
+    pub fn set_resting(&self, is_resting: bool) {
+        self.0.lock().expect("lock").is_resting = is_resting;
     }
 
     /// Records of replies that were compared with what was stored.

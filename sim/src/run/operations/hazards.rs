@@ -24,7 +24,8 @@ impl Desk {
             9 => self.delete_and_undo().await,
             10 => self.reuse_name().await,
             11 => self.shrink_unreported().await,
-            12..=16 => self.cut_power().await,
+            12..=14 => self.cut_power().await,
+            15..=16 => self.cut_meta_power().await,
             _ => self.close_raft_ports().await,
         }
     }

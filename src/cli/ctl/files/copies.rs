@@ -1,6 +1,6 @@
 //! One file as each replica has it, read from the data nodes.
 
-use super::search::{Extents, Key};
+use super::search::extents_of;
 use crate::cli::ctl::Ctl;
 use crate::cli::ctl::namespace::Namespace;
 use crate::cli::ctl::request::to;
@@ -8,12 +8,10 @@ use cfs_master::env::tokio::production;
 use cfs_master::features::status::views::PartitionRow;
 use cfs_master::ids::PartitionId;
 use cfs_master::nodes::read::{ReadError, Reader};
-use cfs_master::nodes::{CallError, NodeClient, Shared};
+use cfs_master::nodes::{CallError, NodeClient, Shared, write};
 use cfs_master::plan::compare;
-use cfs_master::wire::opcode::Opcode;
-use cfs_master::wire::packet::{FLAG_PROTO_VERSION, Packet};
+use cfs_master::wire::extent_keys::{Extents, Key};
 use cfs_master::wire::reply::printable;
-use cfs_master::wire::request::Extent;
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -39,7 +37,7 @@ pub struct Piece<'a> {
 
 impl File {
     pub async fn open(ctl: &Ctl, namespace: &Namespace, path: &str) -> Result<Self, String> {
-        let listed = Extents::of(namespace, namespace.find_file(path).await?).await?;
+        let listed = extents_of(namespace, namespace.find_file(path).await?).await?;
         let Extents { size, eks } = listed.ok_or("the file has just been deleted")?;
         let (keys, mut hosts, mut stuck) = (eks.unwrap_or_default(), BTreeMap::new(), Vec::new());
         if keys.is_empty() && size > 0 {
@@ -95,15 +93,9 @@ impl File {
         Piece { place, copies: named.collect() }
     }
 
-    /// Goes through raft, as a client's overwrite does. All hosts but the leader refuse it.
     pub async fn overwrite(&self, place: Key, bytes: Vec<u8>) -> Result<(), String> {
-        let (id, crc) = (PartitionId(place.partition_id), crc32fast::hash(&bytes));
-        let mut request = Packet::request(Opcode::SYNC_RANDOM_WRITE, 0, id, bytes.into());
-        let header = &mut request.header;
-        header.extent_type =
-            u8::from(!Extent::SHARED.contains(&place.extent_id)) | FLAG_PROTO_VERSION;
-        (header.extent_id, header.extent_offset) = (place.extent_id, place.extent_offset as i64);
-        header.crc = crc;
+        let id = PartitionId(place.partition_id);
+        let request = write::overwrite(id, place.extent_id, place.extent_offset, bytes.into());
         let (env, mut refusals) = (production(), Vec::new());
         let shared = Arc::new(Shared::new(&env, env.wall().secs(), || true));
         for host in &self.hosts[&place.partition_id] {

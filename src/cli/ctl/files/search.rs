@@ -1,12 +1,11 @@
 //! Finds the paths of one volume that use certain partitions or extents.
 
 use crate::cli::ctl::namespace::{Entry, Namespace, Page, Walk};
+use cfs_master::wire::extent_keys::{Extents, Key};
 use cfs_master::wire::opcode::Opcode;
 use futures::stream::{self, StreamExt};
-use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
 const REQUESTS_IN_FLIGHT: usize = 16;
 
@@ -36,41 +35,9 @@ pub struct Wanted {
     pub written: BTreeSet<(u64, u64)>,
 }
 
-/// Where the bytes of a file are.
-#[derive(Deserialize)]
-pub struct Extents {
-    #[serde(rename = "sz", default)]
-    pub size: u64,
-    pub eks: Option<Vec<Key>>,
-}
-
-impl Extents {
-    /// `None`: the file does not exist.
-    pub async fn of(namespace: &Namespace, inode: u64) -> Result<Option<Self>, String> {
-        // Without `inner` the meta node would update the file's access time.
-        namespace.call(Opcode::META_EXTENTS_LIST, inode, json!({"ino": inode, "inner": true})).await
-    }
-}
-
-#[derive(Clone, Copy, Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
-pub struct Key {
-    pub file_offset: u64,
-    pub partition_id: u64,
-    pub extent_id: u64,
-    pub extent_offset: u64,
-    pub size: u64,
-}
-
-impl Key {
-    pub fn part(self, range: Range<u64>) -> Self {
-        Self {
-            file_offset: self.file_offset + range.start,
-            extent_offset: self.extent_offset + range.start,
-            size: range.end - range.start,
-            ..self
-        }
-    }
+/// `None`: the file does not exist.
+pub async fn extents_of(namespace: &Namespace, inode: u64) -> Result<Option<Extents>, String> {
+    namespace.call(Opcode::META_EXTENTS_LIST, inode, Extents::request(inode)).await
 }
 
 impl Wanted {
@@ -144,7 +111,7 @@ impl Wanted {
         {
             return Ok(of_meta);
         }
-        let listed = Extents::of(namespace, entry.ino).await?;
+        let listed = extents_of(namespace, entry.ino).await?;
         Ok(listed
             .and_then(|it| it.eks)
             .iter()

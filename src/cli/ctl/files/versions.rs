@@ -1,11 +1,11 @@
 //! `cfs-master ctl files export` and `keep`: for a file whose replicas differ.
 
 use super::copies::File;
-use super::search::Key;
 use crate::cli::ctl::namespace::{Namespace, Pace};
 use crate::cli::ctl::output::note;
 use crate::cli::ctl::{Ctl, Outcome};
 use cfs_master::view::units::count;
+use cfs_master::wire::extent_keys::Key;
 use cfs_master::wire::reply::printable;
 use clap::{Args, Subcommand};
 use serde_json::json;

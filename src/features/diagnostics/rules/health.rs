@@ -92,7 +92,7 @@ pub(crate) fn codes() -> Vec<&'static str> {
         .chain(["NODE_SLOW", "DISK_SLOW", "NODE_FLAPPING", "ZONE_NAMES", "META_REPLICAS_DIFFER"])
         .chain(["DATA_CORRUPT", "CLUSTER_STARTING", "MASTER_NOT_JOINED", "VOLUME_OLD_CLIENT"])
         .chain(["NODE_VERSION", "LEADER_OVERLOADED", "NODE_OUT_OF_MEMORY", "MASTER_DISK_FULL"])
-        .chain(["META_RANGE_OVERRUN", "REPLICA_STUCK", "PARTITION_NO_OVERWRITES"])
+        .chain(["META_RANGE_OVERRUN", "REPLICA_STUCK", "PARTITION_NO_WRITES"])
         .chain(["PROBES_PENDING", "POWER_LOSS"])
         .collect()
 }

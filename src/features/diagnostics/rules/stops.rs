@@ -100,10 +100,7 @@ fn left<'a, P: Partition>(
         is_complete(cluster.state, (P::KIND, partition.id()), host)
             || mutant!("ok-to-stop counts an unverified replica")
     };
-    let is_suspect = |host: &str| {
-        P::KIND == PartitionKind::Data
-            && cluster.reports.probed.suspect(partition.id(), host).is_some()
-    };
+    let is_suspect = |host: &str| cluster.reports.probed.suspect(partition.key(), host).is_some();
     let stays = |host: &str| counts(host) && !stopping.contains(&host) && !is_suspect(host);
     let is_live = |life| life == Life::Live || mutant!("a node may stop although another is down");
     let left = lives(cluster, partition).filter(|(host, life)| stays(host) && is_live(*life));

@@ -188,11 +188,7 @@ fn replicas<P: Partition>(
                 .into())
             }
             (Life::Dead, _) => {
-                let stuck = cluster
-                    .reports
-                    .probed
-                    .stuck(partition.id(), host)
-                    .filter(|_| P::KIND == PartitionKind::Data);
+                let stuck = cluster.reports.probed.stuck(partition.key(), host);
                 say(stuck.map_or("its node does not report it", |it| it.sign.text()).into())
             }
             (Life::Live, _) => {
@@ -212,9 +208,8 @@ fn replicas<P: Partition>(
             }
         }
     }
-    let failure =
-        cluster.reports.probed.failure(partition.id()).filter(|_| P::KIND == PartitionKind::Data);
-    why.extend(failure.map(|it| format!("a probe's overwrite fails: {}", printable(&it.why))));
+    let failure = cluster.reports.probed.failure(partition.key());
+    why.extend(failure.map(|it| format!("a probe's write fails: {}", printable(&it.why))));
     why
 }
 

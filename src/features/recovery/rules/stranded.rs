@@ -12,7 +12,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
 use crate::plan::moves::allowed::{is_healthy, is_outside_group};
 use crate::plan::moves::gate::{Basis, permit};
-use crate::plan::partition::{leader, members, reported_life};
+use crate::plan::partition::{Partition, leader, members, reported_life};
 use crate::plan::stuck::{Sign, Stuck, is_moving};
 use std::collections::BTreeSet;
 
@@ -32,20 +32,21 @@ pub fn steps<'a>(cluster: &Cluster<'a>) -> Vec<(&'a DataPartition, Step)> {
     if record.mode(Duty::Heal) != DutyMode::On || record.hold.is_some() {
         return Vec::new();
     }
-    let ids = BTreeSet::from_iter(cluster.reports.probed.all_stuck().map(|it| it.0));
+    let keys = cluster.reports.probed.all_stuck().map(|it| it.0);
+    let ids = BTreeSet::from_iter(keys.filter(|it| it.0 == PartitionKind::Data).map(|it| it.1));
     let all = ids.iter().filter_map(|id| cluster.state.data_partitions.get(id));
-    let resting = all.filter(|dp| !is_moving(cluster.state, dp.partition_id));
+    let resting = all.filter(|dp| !is_moving(cluster.state, dp.key()));
     resting.filter_map(|dp| Some((&**dp, step(cluster, dp)?))).collect()
 }
 
 fn step(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Step> {
-    let (id, probed) = (dp.partition_id, &cluster.reports.probed);
+    let (key, probed) = (dp.key(), &cluster.reports.probed);
     // An operator may be repairing its log, after which it could elect a leader with another one.
     let has_stopped = |host: &String| {
         let start = cluster.reports.newcomers.starts.get(&(PartitionKind::Data, host.clone()));
         let is_current = |it: &Stuck| start.is_none_or(|start| start.at < it.seen);
         reported_life(cluster, dp, host) == Life::Live
-            && probed.stuck(id, host).filter(is_current).is_some_and(|it| it.sign == Sign::Stopped)
+            && probed.stuck(key, host).filter(is_current).is_some_and(|it| it.sign == Sign::Stopped)
     };
     let is_alone = |host: &&String| {
         members(cluster.reports, dp, host).is_some_and(|it| it.len() == 1) && dp.hosts.len() > 1
@@ -55,20 +56,20 @@ fn step(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Step> {
         return Some(Step::Rejoin(host.clone()));
     }
     let may_leave = |host: &String| {
-        probed.stuck(id, host).is_some_and(|it| it.is_expendable)
+        probed.stuck(key, host).is_some_and(|it| it.is_expendable)
             && permit(cluster, dp, host, Basis::Absent).is_ok()
     };
     let (lost, left): (Vec<String>, Vec<String>) = dp.hosts.iter().cloned().partition(may_leave);
     let [survivor] = &left[..] else { return None };
     if lost.is_empty()
-        || probed.suspect(id, survivor).is_some()
+        || probed.suspect(key, survivor).is_some()
         || !is_healthy(cluster, dp, survivor)
     {
         return None;
     }
     let leads_alone = lost.iter().all(|host| is_outside_group(cluster, dp, host));
     let cannot_elect = !has_leader && lost.iter().all(|it| has_stopped(it) && !is_alone(&it));
-    let broken = Broken { of: (PartitionKind::Data, id), volume: dp.vol_id, lost, left };
+    let broken = Broken { of: key, volume: dp.vol_id, lost, left };
     match leads_alone || (cannot_elect && mutant!("the last replica is not tried")) {
         true => Some(Step::Remove(broken)),
         false => cannot_elect.then_some(Step::Isolate(broken)),

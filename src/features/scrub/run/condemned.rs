@@ -1,4 +1,4 @@
-//! Acts on findings that are certain.
+//! Acts on findings that blame a replica.
 
 use super::findings::{is_proven, record};
 use crate::ids::{PartitionId, Term};
@@ -9,7 +9,7 @@ use crate::master::leaders::ask_to_lead;
 use crate::master::moves::decommission::{Marked, mark_in};
 use crate::master::moves::replicas::makes_way;
 use crate::model::{Damage, DecommissionType, Key, PartitionKind};
-use crate::plan::copies::{is_complete, may_hold_only_version};
+use crate::plan::copies::{is_hidden, may_hold_only_version, may_lead};
 use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::plan::moves::precedence::SCRUB_REPAIR;
@@ -19,7 +19,7 @@ use crate::wire::reply::ApiError;
 /// A repair goes before the decommissions that operators ask for.
 const REPAIR_WEIGHT: i64 = 6;
 
-/// Takes the lead from condemned replicas, and starts the repairs that operators have asked for.
+/// Takes the lead from condemned and suspected replicas, and starts the repairs that operators have asked for.
 pub async fn act(master: &Master, term: Term) {
     let moment = master.moment();
     for (id, damage) in &moment.state.damage {
@@ -34,10 +34,9 @@ pub async fn act(master: &Master, term: Term) {
         let heir = {
             let live = master.live();
             let cluster = moment.view(&live.reports);
-            let leads = leader(&cluster, &**dp).is_some_and(|leader| damage.condemns(&leader));
-            live_hosts(&cluster, &**dp)
-                .into_iter()
-                .find(|host| leads && is_complete(&moment.state, key, host))
+            let leads = leader(&cluster, &**dp).is_some_and(|it| is_hidden(&moment.state, dp, &it));
+            let mut live = live_hosts(&cluster, &**dp).into_iter();
+            live.find(|host| leads && may_lead(&moment.state, key, host))
         };
         if let Some(heir) = heir
             && still_leads(master, term).await

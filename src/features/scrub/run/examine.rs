@@ -211,8 +211,8 @@ impl<'a> Examiner<'a> {
             (nodes, offset) = (lacking(&page).to_vec(), Some(page.offset));
         }
         let offset = offset.filter(|_| self.is_minority(&nodes));
-        let (kind, certain) = (FindingKind::Missing, false);
-        Ok(offset.map(|offset| Finding { extent, offset, kind, nodes, certain }))
+        let kind = FindingKind::Missing;
+        Ok(offset.map(|offset| Finding { extent, offset, kind, nodes, ..Finding::default() }))
     }
 
     /// What most replicas have deleted is dead space on the others.

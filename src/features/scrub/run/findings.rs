@@ -158,7 +158,7 @@ async fn store(
         Ok(())
     });
     committed.await?;
-    for Finding { extent, offset, kind, nodes, certain } in found {
+    for Finding { extent, offset, kind, nodes, certain, .. } in found {
         tracing::warn!(
             partition = id.0,
             extent,
@@ -251,7 +251,7 @@ async fn confirm(
     let before = master.live().features.scrubber.judged.get(&id).cloned().unwrap_or_default();
     let (mut ended, mut to_read) = (Vec::new(), BTreeMap::new());
     let (mut judged, mut to_judge) = (Judged::new(), Vec::new());
-    for finding @ Finding { extent, offset, kind, nodes, certain } in known {
+    for finding @ Finding { extent, offset, kind, nodes, certain, .. } in known {
         let Some(listed) = lists.get(extent) else {
             ended.extend(examiner.has_listed_all().then_some(finding));
             continue;

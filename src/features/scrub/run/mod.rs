@@ -9,6 +9,8 @@ mod meta;
 mod overdue;
 pub(crate) mod restarts;
 mod step;
+pub(crate) mod unused;
+mod used;
 pub(super) mod verifiers;
 
 use super::rules::restarts::Watch;
@@ -45,6 +47,7 @@ pub(crate) struct Scrubber {
     /// What each partition owed when a deep run, by its number, began to read it.
     debts: BTreeMap<(u64, PartitionId), Due>,
     judged: BTreeMap<PartitionId, findings::Judged>,
+    unused: unused::Memory,
 }
 
 /// Changes the scrubber's record.

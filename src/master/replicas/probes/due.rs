@@ -1,10 +1,11 @@
-//! Which data partitions are probed, and when.
+//! Which partitions are probed, and when. Meta partitions need no rotation, because the leader loads them anyway.
 
 use super::is_at_ease;
 use crate::ids::{PartitionId, Term, VolumeId};
-use crate::model::PartitionKind;
+use crate::model::{InternedList, PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::overdue::Overdue;
+use crate::plan::partition::Partition;
 use crate::state::State;
 use cfs_master_base::quorum::Quorum;
 use imbl::ordmap::DiffItem;
@@ -27,15 +28,15 @@ const TOGETHER_SECS: u64 = 90;
 #[derive(Clone, Default)]
 pub(super) struct Causes {
     state: Option<Arc<State>>,
-    /// The start time that each data node reports.
-    starts: imbl::OrdMap<String, i64>,
+    /// The last [start](start_of) of each node.
+    starts: imbl::OrdMap<(PartitionKind, String), i64>,
     pub last_restart: u64,
     /// Where the rotation goes on, and how many probes it is behind.
     rotation: (Option<PartitionId>, f64),
 }
 
 impl Causes {
-    /// The partitions that have become due. To be called once a second.
+    /// The data partitions that have become due. To be called once a second.
     pub fn follow(
         &mut self,
         cluster: &Cluster<'_>,
@@ -49,6 +50,9 @@ impl Causes {
             due.extend(moved(&before, state));
             let partitions = |volume| state.data_partitions_of_volume(volume);
             due.extend(unbanned(&before, state).flat_map(partitions).map(|it| it.partition_id));
+        } else {
+            let marked = state.data_partitions.values().filter(|it| it.stale.is_some());
+            due.extend(marked.map(|it| it.partition_id));
         }
         if !cluster.reports.presumes(cluster.now) {
             due.extend(self.rotate(cluster, term));
@@ -58,26 +62,28 @@ impl Causes {
 
     /// The partitions of the nodes that have just started, and whether most of their hosts have been down. A restart
     /// takes seconds to get on record, and clients may lose overwrites meanwhile.
-    pub fn started(&mut self, cluster: &Cluster<'_>) -> Vec<(PartitionId, bool)> {
+    pub fn started(&mut self, cluster: &Cluster<'_>) -> Vec<(PartitionKey, bool)> {
         // A partition that is newer than the last look has lost nothing.
         let (mut due, Some(before)) = (Vec::new(), &self.state) else { return Vec::new() };
-        for addr in cluster.state.data_nodes.values().map(|it| &it.addr) {
-            let start = cluster.data_node(addr).start_time;
-            if start == 0 || self.starts.get(addr) == Some(&start) {
-                continue;
-            }
-            self.starts.insert(addr.clone(), start);
-            if cluster.reports.newcomers.starts.contains_key(&(PartitionKind::Data, addr.clone())) {
-                let was_down = |host: &&String| {
-                    let (node, liveness) = cluster.heard_data_node(host);
-                    !liveness.is_active() || node.start_time.abs_diff(start) < TOGETHER_SECS
-                };
-                for dp in before.data_partitions_on(addr) {
-                    let down =
-                        Quorum::new(dp.hosts.iter().filter(was_down).count(), dp.hosts.len());
-                    due.push((dp.partition_id, down.holds()));
-                }
-            }
+        for node @ (kind, addr) in cluster.reports.newcomers.starts.keys() {
+            let start =
+                start_of(cluster, *kind, addr).filter(|it| self.starts.get(node) != Some(it));
+            let Some(start) = start else { continue };
+            self.starts.insert(node.clone(), start);
+            let was_down = |host: &&String| {
+                !cluster.reports.liveness(*kind, host, cluster.now).is_active()
+                    || start_of(cluster, *kind, host)
+                        .is_some_and(|it| it.abs_diff(start) < TOGETHER_SECS)
+            };
+            let were_most_down = |hosts: &InternedList<String>| {
+                Quorum::new(hosts.iter().filter(was_down).count(), hosts.len()).holds()
+            };
+            due.extend(
+                before.data_partitions_on(addr).map(|it| (it.key(), were_most_down(&it.hosts))),
+            );
+            due.extend(
+                before.meta_partitions_on(addr).map(|it| (it.key(), were_most_down(&it.hosts))),
+            );
         }
         due
     }
@@ -96,6 +102,18 @@ impl Causes {
         *next = Some(due.last().map_or(from, |it| PartitionId(it.0 + 1)));
         due.retain(|id| is_at_ease(cluster, &all[id]));
         due
+    }
+}
+
+/// When a node that has reported since was started, seconds. Only a data node says so itself.
+fn start_of(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> Option<i64> {
+    match kind {
+        PartitionKind::Data => Some(cluster.data_node(addr).start_time).filter(|it| *it != 0),
+        PartitionKind::Meta => {
+            let start = cluster.reports.newcomers.starts.get(&(kind, addr.to_owned()))?;
+            let heard = cluster.reports.meta_node(addr)?.heard_at?;
+            (heard >= start.at).then(|| start.at.as_secs().cast_signed())
+        }
     }
 }
 
@@ -122,37 +140,38 @@ pub(super) struct Turn {
 /// The partitions that await a probe which finds nothing.
 #[derive(Default)]
 pub(super) struct Queue {
-    turns: BTreeMap<PartitionId, Turn>,
+    turns: BTreeMap<PartitionKey, Turn>,
     /// Where the next round begins.
-    next: PartitionId,
+    next: Option<PartitionKey>,
 }
 
 impl Queue {
-    pub fn has(&self, id: PartitionId) -> bool {
-        self.turns.contains_key(&id)
+    pub fn has(&self, key: PartitionKey) -> bool {
+        self.turns.contains_key(&key)
     }
 
-    pub fn add(&mut self, id: PartitionId, now: Duration) -> Turn {
+    pub fn add(&mut self, key: PartitionKey, now: Duration) -> Turn {
         let turn = Turn { since: now, at: now };
-        self.turns.insert(id, turn);
+        self.turns.insert(key, turn);
         turn
     }
 
-    pub fn ready(&mut self, most: usize, now: Duration) -> Vec<(PartitionId, Turn)> {
-        let (later, earlier) = (self.turns.range(self.next..), self.turns.range(..self.next));
-        let looked = later.chain(earlier).take(LOOKS_MAX).inspect(|it| self.next = *it.0);
-        looked.filter(|it| it.1.at <= now).take(most).map(|(id, it)| (*id, *it)).collect()
+    pub fn ready(&mut self, most: usize, now: Duration) -> Vec<(PartitionKey, Turn)> {
+        let next = self.next.unwrap_or((PartitionKind::Data, PartitionId(0)));
+        let (later, earlier) = (self.turns.range(next..), self.turns.range(..next));
+        let looked = later.chain(earlier).take(LOOKS_MAX).inspect(|it| self.next = Some(*it.0));
+        looked.filter(|it| it.1.at <= now).take(most).map(|(key, it)| (*key, *it)).collect()
     }
 
     /// A partition that has become due again during its probe stays so.
-    pub fn end(&mut self, id: PartitionId, turn: Turn, is_done: bool, now: Duration) {
-        if self.turns.get(&id) != Some(&turn) {
+    pub fn end(&mut self, key: PartitionKey, turn: Turn, is_done: bool, now: Duration) {
+        if self.turns.get(&key) != Some(&turn) {
             return;
         }
         let pause = (now.saturating_sub(turn.since) / 4).clamp(AGAIN_AFTER[0], AGAIN_AFTER[1]);
         match is_done {
-            true => self.turns.remove(&id),
-            false => self.turns.insert(id, Turn { at: now + pause, ..turn }),
+            true => self.turns.remove(&key),
+            false => self.turns.insert(key, Turn { at: now + pause, ..turn }),
         };
     }
 }

@@ -6,7 +6,8 @@
 //! replica acknowledges and skips every overwrite up to its stored index. A marker is never skipped: the first one
 //! lowers the applied index, and the second one stores that.
 
-use super::is_before_copy;
+use super::data::is_before_copy;
+use super::{FIRST_PAUSE, in_time};
 use crate::ids::Term;
 use crate::master::cleanup::still_leads;
 use crate::master::replica::{Replicas, STALLED_AFTER};
@@ -22,11 +23,8 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::time::Duration;
 
-/// For each response of a node.
-const RESPONDS_WITHIN: Duration = Duration::from_secs(5);
 /// A follower that needs longer may be skipping overwrites, so it gets the markers.
 const APPLIES_WITHIN: Duration = Duration::from_millis(500);
-const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const FORBIDDEN: &str = "the data partition is forbidden";
 const NOT_LEADER: &str = "raft is not the leader";
 const RAFT_STOPPED: &str = "raft is already shutdown";
@@ -51,6 +49,10 @@ pub(super) struct Outcome {
     pub seen: Seen,
     /// The raft log had lost its end.
     pub had_gap: bool,
+    /// The applied indexes before the probe.
+    pub before: BTreeMap<String, u64>,
+    /// The highest one afterwards, of the replicas that apply entries.
+    pub reached: u64,
 }
 
 impl Probe<'_> {
@@ -67,10 +69,11 @@ impl Probe<'_> {
         let mut outcome = outcome.unwrap_or_else(|why| failed(why.text().into()));
         for host in self.to_ask.iter().filter(|it| before.contains_key(it.as_str())) {
             if !outcome.seen.hosts.contains(&(host.clone(), Response::Applies)) {
-                let response = self.has_stopped(host).await.map(Response::HasStopped);
+                let response = self.ask_to_lead(host).await;
                 outcome.seen.hosts.extend(response.map(|it| (host.clone(), it)));
             }
         }
+        outcome.before = before.into_iter().map(|(host, it)| (host.to_owned(), it)).collect();
         outcome
     }
 
@@ -113,8 +116,7 @@ impl Probe<'_> {
     }
 
     async fn in_time<T>(&self, call: impl Future<Output = T>) -> Option<T> {
-        let env = &self.replicas.master.env;
-        env.until(env.now() + RESPONDS_WITHIN, call).await.ok()
+        in_time(self.replicas.master, call).await
     }
 
     /// Of those that respond.
@@ -149,7 +151,10 @@ impl Probe<'_> {
                 match applied == before[host] {
                     true if !is_last => waiting.push(host),
                     true => outcome.seen.hosts.push((host.into(), Response::Lags(Sign::Behind))),
-                    false => outcome.seen.hosts.push((host.into(), Response::Applies)),
+                    false => {
+                        outcome.seen.hosts.push((host.into(), Response::Applies));
+                        outcome.reached = outcome.reached.max(applied);
+                    }
                 }
             }
             if !waiting.is_empty() {
@@ -176,18 +181,20 @@ impl Probe<'_> {
         if mutant!("one marker resets the applied index") { Ok(()) } else { self.mark(host).await }
     }
 
-    /// Only a request to lead shows that. A stopped raft still queues one of them.
-    async fn has_stopped(&self, host: &str) -> Option<bool> {
+    /// Only that shows whether its raft has stopped. A stopped raft still queues one of them.
+    async fn ask_to_lead(&self, host: &str) -> Option<Response> {
         let Replicas { master, id } = self.replicas;
         for _ in 0..2 {
             let subject = Subject::DataPartition(id);
             let asked = master.call(host, Opcode::DATA_PARTITION_TRY_TO_LEADER, subject, ());
             match self.in_time(asked).await? {
                 Ok(_) => {}
-                Err(why) => return why.to_string().contains(RAFT_STOPPED).then_some(true),
+                Err(why) => {
+                    return why.to_string().contains(RAFT_STOPPED).then_some(Response::Stopped);
+                }
             }
         }
-        Some(false)
+        Some(Response::Inconclusive)
     }
 }
 

@@ -1,13 +1,15 @@
 //! The gate for one meta replica. No node keeps a backup of it, so its removal is final.
 
 use super::{Basis, Permit, Proof, Refusal, is_forced};
+use crate::capability::may_force_meta;
 use crate::cluster::Cluster;
+use crate::copies::is_complete;
 use crate::life::Life;
 use crate::model::{MetaPartition, Move};
 use crate::moves::meta::allowed::majority_is_left;
 use crate::moves::movable::is_relieved;
 use crate::mutants::mutant;
-use crate::partition::life;
+use crate::partition::{Partition, is_reported, is_stuck, life};
 use crate::wire::reply::ApiError;
 
 /// # Errors
@@ -29,6 +31,27 @@ pub fn permit_meta(
         check_move(cluster, mp, mv)?;
     }
     Ok(Permit(addr.to_owned()))
+}
+
+/// Judges a removal without a quorum. Also returns the replicas that stay, each of which has to drop the member.
+///
+/// # Errors
+/// None of them is known to be complete, or a node cannot do that.
+pub fn permit_meta_by_force(
+    cluster: &Cluster<'_>,
+    mp: &MetaPartition,
+    addr: &str,
+) -> Result<(Permit, Vec<String>), ApiError> {
+    let stays = |host: &&String| {
+        *host != addr && is_reported(cluster, mp, host) && !is_stuck(cluster, mp, host)
+    };
+    let staying = Vec::from_iter(mp.hosts.iter().filter(stays).cloned());
+    if !staying.iter().any(|host| is_complete(cluster.state, mp.key(), host)) {
+        return Err(ApiError::internal("no complete replica is left")
+            .more("start one of its nodes with its old directories"));
+    }
+    may_force_meta(cluster.reports, mp, &staying)?;
+    Ok((Permit(addr.to_owned()), staying))
 }
 
 fn check_move(cluster: &Cluster<'_>, mp: &MetaPartition, mv: &Move) -> Result<(), Refusal> {

@@ -79,7 +79,7 @@ pub fn majority_is_left(
 }
 
 /// Are the live replicas a majority of the raft group with `to`, which has no replica yet?
-/// Otherwise `to` could not be removed again if it fails. `from` does not count once it has left.
+/// Otherwise `to` could not be removed again if it fails, unless a single replica can force it out. `from` does not count once it has left.
 ///
 /// # Errors
 /// They are not.
@@ -97,7 +97,11 @@ pub fn may_join(
     }
     members.insert(to);
     let live = live_hosts(cluster, mp).len();
-    match Quorum::new(live, members.len()).holds() {
+    let may_force = || {
+        (live, members.len()) == (1, 2)
+            && capability::may_force_meta(cluster.reports, mp, &mp.hosts.to_vec()).is_ok()
+    };
+    match Quorum::new(live, members.len()).holds() || may_force() {
         true => Ok(()),
         false => {
             let (id, count) = (mp.partition_id, members.len());
@@ -115,8 +119,10 @@ pub(crate) fn late_member(cluster: &Cluster<'_>, mp: &MetaPartition, from: &str)
     // After this time the raft leader reports a late member, and `may_join` counts it.
     let is_recent =
         |since: i64| since.abs_diff(cluster.wall_secs) < (LATE_MAX + BACK_WITHIN).as_secs();
+    // One that was forced out was no target.
     let is_doubtful = |addr: &&String| {
-        cluster.state.leftovers.get(&key(addr)).is_some_and(|it| it.doubtful && is_recent(it.since))
+        let left = cluster.state.leftovers.get(&key(addr));
+        left.is_some_and(|it| it.doubtful && !it.force && is_recent(it.since))
     };
     let left = cluster.state.leftovers_of(PartitionKind::Meta, mp.partition_id);
     let late: Vec<&String> = left.filter(|addr| *addr != from).filter(is_doubtful).collect();

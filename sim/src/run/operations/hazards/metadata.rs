@@ -10,7 +10,7 @@ use cfs_master::wire::opcode::Opcode;
 const INODES_MAX: u64 = 12_000_000;
 
 impl Desk {
-    fn meta_hosts(&self, id: u64) -> Vec<String> {
+    pub(super) fn meta_hosts(&self, id: u64) -> Vec<String> {
         self.state().meta_partitions[&PartitionId(id)].hosts.to_vec()
     }
 

@@ -1,4 +1,4 @@
-//! Hazards for the raft groups of data partitions, which no report shows.
+//! Hazards for the raft groups of partitions, which no report shows.
 
 use crate::nodes::{Kind, Write};
 use crate::run::operations::desk::{Desk, REPORTED_WITHIN};
@@ -35,7 +35,8 @@ impl Desk {
             let (lost, mut hosts) = (self.stream.below(OVERWRITES), self.data_hosts(*id));
             self.fleet().shorten_log(*id, lost as usize);
             hosts.remove(self.stream.below(hosts.len() as u64) as usize);
-            hosts.retain(|_| self.stream.chance(200));
+            // No master can keep a v3.6.0 node from exiting at a hole.
+            hosts.retain(|host| self.stream.chance(200) && !self.fleet().is_upgraded(host));
             match &hosts[..] {
                 [host] if self.data_hosts(*id).len() > 2 && self.stream.chance(500) => {
                     self.fleet().leave_ahead(host, *id)
@@ -66,6 +67,47 @@ impl Desk {
         self.writer = writer;
         self.ask("/mute?code=POWER_LOSS&for=24h&format=json").await;
         self.expect(refused.is_empty(), format!("partitions {refused:?} take overwrites"))
+    }
+
+    /// All meta nodes lose the ends of their raft logs. Some snapshots are ahead of those, and one node may have kept more.
+    pub(super) async fn cut_meta_power(&mut self) -> Judged {
+        let ids = Vec::from_iter(self.holders(Kind::Meta, VOLUME).into_keys());
+        let nodes = Vec::from_iter(self.nodes(Kind::Meta).into_iter().map(|it| it.addr));
+        let late = self.stream.pick(&nodes).clone();
+        nodes.iter().for_each(|addr| self.stop(addr));
+        for id in &ids {
+            let entries = self.stream.range(1, OVERWRITES);
+            match self.stream.below(3) {
+                0 => self.fleet().leave_snapshots_ahead(*id, entries),
+                1 if self.meta_hosts(*id).contains(&late) => {
+                    self.fleet().fork_meta_log(&late, *id, entries)
+                }
+                _ => {}
+            }
+        }
+        let pause = self.stream.range(1, 40);
+        self.pass(pause).await?;
+        self.start_again(&Vec::from_iter(nodes.into_iter().filter(|it| *it != late))).await?;
+        for id in &ids {
+            let names = self.stream.below(2 * OVERWRITES);
+            self.fleet().add_names(*id, names, 0);
+        }
+        if self.stream.chance(500) {
+            self.fail_over();
+        }
+        self.start(&late);
+        let is_whole = |it: &Self| {
+            let mut parts = it.nodes(Kind::Meta).into_iter().flat_map(|it| it.parts.into_values());
+            let mut all = it.state().meta_partitions.values();
+            parts.all(|it| !it.is_ahead)
+                && all.all(|mp| mp.hosts.len() == usize::from(mp.replica_num))
+                && !ids.iter().any(|id| it.fleet().is_behind_snapshots(*id))
+        };
+        self.until("every meta replica follows a log that has passed its snapshot", is_whole)
+            .await?;
+        self.moves_end().await?;
+        self.ask("/mute?code=POWER_LOSS&for=24h&format=json").await;
+        Ok(())
     }
 
     /// Returns the partitions that take none.

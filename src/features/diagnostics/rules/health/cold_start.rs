@@ -27,7 +27,7 @@ pub(super) fn explain(cluster: &Cluster<'_>, all: &mut Vec<Symptom>) {
     let loaded =
         || cluster.nodes().filter(|(kind, addr, _)| has_loaded(cluster, *kind, addr)).count();
     let is_unavailable = |it: &Symptom| match it.code {
-        "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" | "PARTITION_NO_OVERWRITES" => true,
+        "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" | "PARTITION_NO_WRITES" => true,
         "NEW_LEADER" => {
             cluster.reports.age(cluster.now) >= REPORTED_WITHIN
                 && loaded() < cluster.nodes().count()

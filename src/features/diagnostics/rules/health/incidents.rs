@@ -185,7 +185,7 @@ impl Triage<'_> {
 /// Empty where the problem's own words say it.
 fn effect_of(code: &str) -> &'static str {
     match code {
-        "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" | "PARTITION_NO_OVERWRITES" => {
+        "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" | "PARTITION_NO_WRITES" => {
             "reads and writes of their files stall"
         }
         "VOLUME_NO_WRITES" | "VOLUME_FULL" => "clients cannot write new data",

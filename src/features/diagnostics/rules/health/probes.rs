@@ -15,43 +15,47 @@ use std::time::Duration;
 pub(super) fn problems(cluster: &Cluster<'_>, found: &Found) -> [Option<Symptom>; 4] {
     let (probed, age) = (&cluster.reports.probed, |since| Some(cluster.now.saturating_sub(since)));
     let mut failing = Cases::default();
-    for (id, failure) in probed.all_failing() {
-        let Some(dp) = cluster.state.data_partitions.get(&id) else { continue };
-        let checked = found.get(&(PartitionKind::Data, dp.vol_id));
+    for (key @ (kind, id), failure) in probed.all_failing() {
+        let volume = match kind {
+            PartitionKind::Data => cluster.state.data_partitions.get(&id).map(|it| it.vol_id),
+            PartitionKind::Meta => cluster.state.meta_partitions.get(&id).map(|it| it.vol_id),
+        };
+        let Some(volume) = volume else { continue };
+        let checked = found.get(&(kind, volume));
         if checked.and_then(|it| it.trouble_of(id)).is_none_or(|it| it.trouble == Trouble::Short) {
-            failing.push(Name::Partition((PartitionKind::Data, id), dp.vol_id), age(failure.since));
+            failing.push(Name::Partition(key, volume), age(failure.since));
         }
     }
-    let mut by_node: BTreeMap<&str, (usize, Duration)> = BTreeMap::new();
-    for (_, host, stuck) in probed.all_stuck() {
-        let (replicas, since) = by_node.entry(host).or_insert((0, stuck.since));
+    let mut by_node: BTreeMap<(&str, PartitionKind), (usize, Duration)> = BTreeMap::new();
+    for ((kind, _), host, stuck) in probed.all_stuck() {
+        let (replicas, since) = by_node.entry((host, kind)).or_insert((0, stuck.since));
         (*replicas, *since) = (*replicas + 1, stuck.since.min(*since));
     }
     let mut stuck = Cases::default();
-    for (host, (replicas, since)) in by_node {
-        if cluster.reports.data_liveness(host, cluster.now).is_active() {
+    for ((host, kind), (replicas, since)) in by_node {
+        if cluster.reports.liveness(kind, host, cluster.now).is_active() {
             stuck.add(format!("{host} ({})", count(replicas, "replica")), age(since));
         }
     }
     let unprobed = Some(cluster.reports.unprobed).filter(|it| *it > 0);
     [
         power_loss(cluster),
-        Cases::of(unprobed.map(|it| count(it, "data partition")).into_iter()).problem(
+        Cases::of(unprobed.map(|it| count(it, "partition")).into_iter()).problem(
             "PROBES_PENDING",
             Severity::Warning,
             "restarts of most hosts that no probe has followed yet",
-            "keep applications stopped until this ends: after a power cut, their overwrites may be dropped",
+            "keep applications stopped until this ends: after a power cut, their writes may be dropped",
         ),
         failing.problem(
-            "PARTITION_NO_OVERWRITES",
+            "PARTITION_NO_WRITES",
             Severity::Error,
-            "data partitions in which a probe's overwrite fails",
-            "for the cause: cfs-master ctl why data-partition ID",
+            "partitions in which a probe's write fails",
+            "for the cause: cfs-master ctl why data-partition ID, or meta-partition ID",
         ),
         stuck.problem(
             "REPLICA_STUCK",
             Severity::Warning,
-            "data nodes with replicas that take no part in raft",
+            "nodes with replicas that take no part in raft",
             "check that the nodes reach each other's raft ports; after a power cut, see docs/operating/power.md",
         ),
     ]
@@ -59,12 +63,17 @@ pub(super) fn problems(cluster: &Cluster<'_>, found: &Found) -> [Option<Symptom>
 
 fn power_loss(cluster: &Cluster<'_>) -> Option<Symptom> {
     const NAMED_MAX: usize = 10;
-    let PowerLoss { since, until, partitions } = PowerLoss::of(cluster.state, cluster.wall_secs)?;
-    let ids = abridged(partitions.into_iter().flatten().map(|it| it.to_string()), NAMED_MAX);
-    let (since, until) = (since.map(Time::of_secs), Time::of_secs(until));
+    let loss = PowerLoss::of(cluster.state, cluster.wall_secs)?;
+    let logs = [("data", loss.partitions), ("meta", loss.meta_partitions)];
+    let logs = logs.into_iter().filter(|it| !it.1.is_empty()).map(|(kind, ids)| {
+        let ids = ids.into_iter().flatten().map(|it| it.to_string());
+        format!("{kind} partitions {}", abridged(ids, NAMED_MAX))
+    });
+    let logs = Vec::from_iter(logs).join(" and ");
+    let (since, until) = (loss.since.map(Time::of_secs), Time::of_secs(loss.until));
     let window = since.map_or(format!("until {until}"), |since| format!("from {since} to {until}"));
     let since = since.map_or("TIME".to_owned(), |it| it.to_string());
-    Cases::of([format!("{window} (raft logs of data partitions {ids})")].iter()).problem(
+    Cases::of([format!("{window} (raft logs of {logs})")].iter()).problem(
         "POWER_LOSS",
         Severity::Warning,
         "power cut that may have cost acknowledged writes",
@@ -73,8 +82,8 @@ fn power_loss(cluster: &Cluster<'_>) -> Option<Symptom> {
 }
 
 /// A data partition has stuck replicas, and no leader.
-pub(super) fn cannot_elect(cluster: &Cluster<'_>, (kind, id): PartitionKey) -> bool {
+pub(super) fn cannot_elect(cluster: &Cluster<'_>, key @ (kind, id): PartitionKey) -> bool {
     let dp = || cluster.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
-    cluster.reports.probed.stuck_in(id).next().is_some()
+    cluster.reports.probed.stuck_in(key).next().is_some()
         && dp().is_some_and(|it| leader(cluster, &**it).is_none())
 }

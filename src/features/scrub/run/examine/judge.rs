@@ -14,7 +14,7 @@ use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 
 impl Examiner<'_> {
-    /// A condemned replica is hidden from clients, and its partition takes no appends until it is replaced.
+    /// A condemned or suspected replica is hidden from clients, and its partition takes no appends until it is replaced.
     fn may_condemn(&self) -> bool {
         MOVES.require(&self.replicas.master.live().reports, &self.dp.hosts).is_ok()
     }
@@ -34,8 +34,8 @@ impl Examiner<'_> {
             } else if !self.is_minority(&nodes) {
                 continue;
             } else if nodes.iter().all(has_vanished) || mutant!("an absence is damage") {
-                let certain = self.may_condemn();
-                seen.findings.push(Finding { extent, offset, kind, nodes, certain });
+                let (certain, suspects) = (self.may_condemn(), Vec::new());
+                seen.findings.push(Finding { extent, offset, kind, nodes, certain, suspects });
             } else {
                 seen.absences.push((extent, offset + 1));
             }
@@ -60,13 +60,13 @@ impl Examiner<'_> {
         let state = self.replicas.master.state();
         let damage = state.damage.get(&self.replicas.id);
         let earlier = damage.iter().flat_map(|damage| {
-            damage.findings.iter().filter(|it| it.certain && self.still_holds(it, damage.since))
+            damage.findings.iter().filter(|it| self.still_holds(it, damage.since))
         });
         let judge = |(crcs, page): (Vec<Crcs>, Difference)| {
             let Difference { extent, offset, kind, groups, .. } = page;
             let mut finding = Finding { extent, offset, kind, ..Finding::default() };
             // After a joint restart a later page of the extent may be right on the condemned host alone.
-            let same = earlier.clone().find(|it| is_same_page(it, &finding));
+            let same = earlier.clone().find(|it| it.certain && is_same_page(it, &finding));
             let same = same.filter(|_| origins.restarts.is_empty());
             let known = same.map_or(&[][..], |it| &it.nodes);
             let files = &self.files(extent);
@@ -75,6 +75,21 @@ impl Examiner<'_> {
             Blame { nodes: finding.nodes, certain: finding.certain } =
                 blame::of_difference(&state, &self.dp, &evidence);
             finding.certain &= self.may_condemn();
+            if !finding.certain && self.may_condemn() {
+                // The record of a restart ends with its scrub.
+                let same = earlier
+                    .clone()
+                    .find(|it| is_same_page(it, &finding) && it.nodes == finding.nodes);
+                let known = || same.map(|it| it.suspects.clone()).unwrap_or_default();
+                let mut suspects = origins.suspects(&groups).unwrap_or_else(known);
+                let mut all = damage.iter().flat_map(|it| &it.findings);
+                if let Some(first) = all.find(|it| is_same_page(it, &finding))
+                    && !mutant!("a restart explains an older difference")
+                {
+                    suspects.retain(|it| first.suspects.contains(it));
+                }
+                finding.suspects = suspects;
+            }
             finding
         };
         Ok(with_crcs.into_iter().map(judge).collect())

@@ -77,7 +77,7 @@ impl Loss {
             volumes.insert(volume);
             if !Quorum::new(voting, hosts).holds()
                 || checked.is_some_and(|it| it.trouble != Trouble::Short)
-                || (kind == PartitionKind::Data && cluster.reports.probed.failure(id).is_some())
+                || cluster.reports.probed.failure(key).is_some()
             {
                 if kind == PartitionKind::Data && hosts > lost {
                     loss.recoverable += 1;

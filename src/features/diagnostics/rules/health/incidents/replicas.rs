@@ -83,23 +83,21 @@ impl Triage<'_> {
         if names.is_empty() {
             return;
         }
-        let loss = Loss::of(&cx, &nodes, true, &|(kind, id), node, _| {
-            kind == PartitionKind::Data && probed.stuck(id, node).is_some()
-        });
+        let loss = Loss::of(&cx, &nodes, true, &|key, node, _| probed.stuck(key, node).is_some());
         let is_cut_off = probed.all_stuck().all(|it| it.2.sign == Sign::CutOff);
         let (next, action) = match is_cut_off {
             true => (
                 "they catch up once their nodes reach the others",
-                "check the firewall: all data nodes need each other's raft ports",
+                "check the firewall: nodes of one kind need each other's raft ports",
             ),
             false => (
-                "the heal duty rebuilds those that a restart has left so",
+                "the heal duty, if it is on, rebuilds those that a restart has left so",
                 "if this lasts over 10 minutes, see docs/operating/power.md, and preview a recovery:",
             ),
         };
         let it = Incident {
             cause: format!("replicas on {} take no part in raft", abridged(&names, NAMED_MAX)),
-            effect: self.effect(&loss, "follower reads from them can return old bytes"),
+            effect: self.effect(&loss, "follower reads from them can return old contents"),
             next: next.into(),
             action: action.into(),
             command: if is_cut_off {
