@@ -23,7 +23,7 @@ def create(image: Path, size: int) -> None:
 
 def mount(image: Path, point: Path) -> None:
     point.mkdir(parents=True, exist_ok=True)
-    _run("mount", "-o", "loop,noinit_itable", image, point)
+    _run("mount", "-o", "loop,noinit_itable,discard", image, point)
 
 
 def shut_down(point: Path) -> None:

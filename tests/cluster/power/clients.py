@@ -9,6 +9,7 @@ import os
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -18,6 +19,7 @@ FILES, PAGES = 16, 1024
 START = 1 << 20
 PAUSE_S = 0.5
 CREATIONS = -1
+READ_WITHIN_S = 60
 
 
 @dataclass(frozen=True)
@@ -122,4 +124,11 @@ def lost(point: Path, writes: list[Write], counts: Callable[[Write], bool]) -> l
         held = files[write.file][_offset(write.number) - START :][:PAGE]
         return last[write.file, _offset(write.number)] != write or held == _contents(write.number)
 
-    return [it for it in writes if it.is_acknowledged and counts(it) and not is_kept(it)]
+    wanted = [it for it in writes if it.is_acknowledged and counts(it)]
+    # A client looks for the bytes of a lost append for minutes. Its end frees these threads.
+    pool = ThreadPoolExecutor(len(wanted) + 1)
+    reads = [pool.submit(is_kept, it) for it in wanted]
+    wait(reads, READ_WITHIN_S)
+    pool.shutdown(wait=False)
+    kept = [it.done() and it.result() for it in reads]
+    return [write for write, is_there in zip(wanted, kept, strict=True) if not is_there]

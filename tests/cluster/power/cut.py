@@ -6,8 +6,9 @@ import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from .. import raft_logs
 from ..api import Json
-from ..processes import DATA_NODES, MASTERS
+from ..processes import MASTERS
 from ..verdict import Failure, Problems, Unavailable, say, wait_for
 from . import clients
 from .clients import Write, Writers
@@ -85,12 +86,9 @@ class Cut:
     def _supervise(self) -> None:
         """Starts what has exited. No master can keep a v3.6.0 data node from exiting at a hole."""
         for address in self.site.exited():
-            holes = self.site.holes_in_log(address) if address in DATA_NODES else set()
+            holes = raft_logs.repair(self.site.directory(address), [self.site.disk(address)])
             say(f"{address} has exited; holes in the raft logs of {sorted(holes)}")
-            for partition in holes:
-                self.site.repair(address, partition)
             self.repaired += len(holes)
-            self.site.forget_logs(address)
             self.site.start(address)
             self.ready_at = None if holes else self.ready_at
 

@@ -1,7 +1,6 @@
 """A cluster in which each master and storage node has a disk of its own."""
 
 import random
-import re
 import signal
 import threading
 import time
@@ -15,7 +14,6 @@ SERVERS = MASTERS + META_NODES + DATA_NODES
 DISK_SIZE = 1024 * GIB
 # Linux's default for vm.dirty_expire_centisecs, whatever this machine has.
 WRITTEN_BACK_EVERY_S = 30
-HOLE = re.compile(r"append discontinuous log.*partitionId:(\d+)")
 
 
 class Site(Cluster):
@@ -45,24 +43,6 @@ class Site(Cluster):
 
     def exited(self) -> list[str]:
         return [it for it in SERVERS if it in self.running and not self._runs(it)]
-
-    def holes_in_log(self, address: str) -> set[int]:
-        """The partitions that have made this data node exit, and are not repaired."""
-        logs = (self.directory(address) / "log").rglob("*.log")
-        named = {int(it) for log in logs for it in HOLE.findall(log.read_text(errors="replace"))}
-        return {it for it in named if self._log_files(address, it)}
-
-    def repair(self, address: str, partition: int) -> None:
-        """The step of docs/operating/power.md."""
-        for path in self._log_files(address, partition):
-            path.unlink()
-
-    def forget_logs(self, address: str) -> None:
-        for log in (self.directory(address) / "log").rglob("*.log"):
-            log.rename(log.with_suffix(f".{time.time_ns()}.old"))
-
-    def _log_files(self, address: str, partition: int) -> list[Path]:
-        return list(self.disk(address).glob(f"datapartition_{partition}_*/wal_{partition}/*.log"))
 
     def _image(self, address: str) -> Path:
         return self.directory(address) / "disk.img"

@@ -148,10 +148,12 @@ class Soak:
             "NODE_FLAPPING": [it.addr for it in self.lab.nodes if it.faults >= 2],
             "DISK_BROKEN": [it.addr for it in self.lab.nodes if it.has_lost_disk],
         }
+        was_cut = any(it.has_lost_power for it in self.lab.nodes)
         return {
             code: names
             for code, names in self.watch.health().items()
             if not all(name.split()[0] in dead.get(code, []) for name in names)
+            and not (was_cut and code == "POWER_LOSS")
         }
 
     def _read_back(self) -> None:

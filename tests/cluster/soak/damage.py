@@ -11,6 +11,7 @@ from .faults import Dice, Faults
 from .journal import count, until
 from .lab import ARCHIVE
 from .pages import Pages, locate
+from .power import cut, write_back
 
 ROT, JOINT_LOSS = "rot", "joint power loss"
 ROTTEN_BYTES = 4
@@ -48,7 +49,8 @@ class Damage:
         start = dice.randrange(len(data) - ROTTEN_BYTES)
         for at in range(start, start + ROTTEN_BYTES):
             data[at] ^= 0xFF
-        self._spoil(pages, [victim], bytes(data))
+        pages.replace(victim, bytes(data))
+        self._expect_damage(pages, [victim])
         say(f"FAULT {ROT}: {pages} on {victim}")
         count("events", ROT)
         return Aftermath(self.faults, pages, dice, needs_scrub=True)
@@ -58,7 +60,7 @@ class Damage:
         pages = self._choose(dice.choice([1, PAGES_PER_CRC]), dice)
         if not pages or not self._may_lose_power():
             return None
-        old = pages.acknowledged
+        write_back(self.lab.nodes)
         if not self.archive.overwrite(pages.file, pages.indexes):
             return None
         time.sleep(APPLIED_STORED_S)
@@ -67,14 +69,16 @@ class Damage:
             return None
         down = dice.sample(hosts, dice.randint(2, 3))
         losers = down[: dice.randint(1, 2)]
-        say(f"FAULT {JOINT_LOSS}: {down}; {losers} lose {len(old)} bytes of {pages}")
+        say(f"FAULT {JOINT_LOSS}: {down}; {losers} lose an overwrite of {pages}")
         nodes = [it for it in self.lab.nodes if it.addr in down]
         outage_s = dice.randint(2, 25)
         self.watch.quorum_due = time.monotonic() + outage_s + QUORUM_WITHIN_S
+        replicas = [
+            it for node in nodes if node.addr in losers for it in node.replicas(pages.partition)
+        ]
         try:
-            for node in nodes:
-                node.kill()
-            self._spoil(pages, losers, old)
+            cut(nodes, {it / str(pages.extent) for it in replicas})
+            self._expect_damage(pages, losers)
             time.sleep(outage_s)
         finally:
             for node in nodes:
@@ -106,9 +110,7 @@ class Damage:
                 return pages
         return None
 
-    def _spoil(self, pages: Pages, hosts: list[str], data: bytes) -> None:
+    def _expect_damage(self, pages: Pages, hosts: list[str]) -> None:
         self.watch.reported.discard((pages.partition, pages.extent))
-        for host in hosts:
-            self.watch.stale.add((pages.partition, host))
-            pages.replace(host, data)
+        self.watch.stale |= {(pages.partition, host) for host in hosts}
         self.watch.damaged[pages.partition] = pages

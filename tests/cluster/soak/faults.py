@@ -16,7 +16,7 @@ from ..verdict import say
 from .journal import TRANSIENT, count, fail, spawn, until
 from .lab import WITH_PAIRS, Lab
 from .nodes import DISK_GIB, Node
-from .power import Synced, are_witnesses
+from .power import are_witnesses, cut, write_back
 from .watch import Watch
 
 Dice = random.Random
@@ -247,21 +247,21 @@ class Faults:
             fail("health", f"{node.addr} is not reported as frozen")
 
     def power_loss(self, dice: Dice) -> None:
-        """Undoes overwrites of partitions that the other two hosts can decide about."""
+        """Loses the last 15 s in the partitions that the other two hosts can decide about."""
         with self.victim(self.holders("data", dice), "power loss") as (node, _):
             if not node:
                 return
             # No other fault begins until the scrub that follows is over.
             until(lambda: not self.lab.get("/scrub/status", format="json")["Overdue"], 20)
-            synced = {it: Synced(node.replicas(it)[0]) for it in self._decidable(node)}
+            before = self._decidable(node)
+            write_back([node])
             time.sleep(15)
-            decidable = self._decidable(node)
+            losing = before & self._decidable(node)
             self.stale_until = time.monotonic() + STALE_FOR_S
-            node.kill()
-            for partition in synced.keys() & decidable:
-                if synced[partition].restore():
-                    self.watch.stale.add((partition, node.addr))
-                    count("replicas that lost overwrites", "data")
+            self.watch.stale |= {(partition, node.addr) for partition in losing}
+            count("replicas that lost their last writes", "data", len(losing))
+            node.may_heal = True  # A raft log can get a hole.
+            cut([node], {replica for it in losing for replica in node.replicas(it)})
             node.start()
             self.calm.wait(45)
 

@@ -6,8 +6,8 @@ import subprocess
 import time
 from pathlib import Path
 
+from .. import images
 from ..api import Json
-from ..images import shut_down
 from ..processes import GIB, Programs
 
 DISK_GIB = 400
@@ -53,6 +53,7 @@ class Node:
         self.is_hidden = False  # It has a fault that the masters cannot know of yet.
         self.may_heal = False  # It has had a fault that justifies healing.
         self.has_lost_disk = False
+        self.has_lost_power = False
         self.broken: set[Path] = set()
         self.down_since: float | None = None
         self.up_since, self.restarted_at = time.monotonic(), float("-inf")
@@ -65,31 +66,28 @@ class Node:
         if image.exists():
             shell("umount", "--lazy", disk)
             image.unlink()
-        disk.mkdir(exist_ok=True)
-        with image.open("w") as file:
-            file.truncate(DISK_GIB * GIB)
-        features = "-O", "^has_journal,^resize_inode,sparse_super2"
-        lazy = "-E", "lazy_itable_init=1,nodiscard"
-        shell("mkfs.ext4", "-q", "-m0", "-N", "60000", *features, *lazy, image)
-        shell("mount", "-o", "loop,noinit_itable,discard", image, disk)
+        images.create(image, DISK_GIB * GIB)
+        images.mount(image, disk)
 
     def remount(self, paths: list[Path]) -> None:
         """Mounts the disks of a node that is down at these paths."""
-        images = [self.image_of[disk] for disk in self.disks]
+        files = [self.image_of[disk] for disk in self.disks]
         for disk in self.disks:
             shell("umount", "--lazy", disk)
-        for image, path in zip(images, paths, strict=True):
-            path.mkdir(exist_ok=True)
-            shell("mount", "-o", "loop,noinit_itable,discard", image, path)
-        self.disks, self.image_of = paths, dict(zip(paths, images, strict=True))
+        for image, path in zip(files, paths, strict=True):
+            images.mount(image, path)
+        self.disks, self.image_of = paths, dict(zip(paths, files, strict=True))
 
     def break_disk(self, disk: Path) -> None:
         """Every access fails with EIO from now on."""
-        shut_down(disk)
+        images.shut_down(disk)
         self.broken.add(disk)
 
+    def working_disks(self) -> list[Path]:
+        return [disk for disk in self.disks if disk not in self.broken]
+
     def replicas(self, partition: int | str = "*") -> list[Path]:
-        disks = [disk for disk in self.disks if disk not in self.broken]
+        disks = self.working_disks()
         return [it for disk in disks for it in disk.glob(f"datapartition_{partition}_*[0-9]")]
 
     def start(self, ip: str = "") -> None:

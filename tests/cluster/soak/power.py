@@ -1,16 +1,16 @@
-"""A power loss of a data node: it keeps its applied index, but not its last overwrites."""
+"""Real power cuts of data nodes, which cost only writes that the soak can judge."""
 
-import contextlib
 import json
-from collections.abc import Iterable
+import os
+import signal
+from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from ..disks import extent_sizes
-from ..packets import OK, TINY_EXTENTS, Op, Request, exchange
+from .. import images
+from ..packets import OK, Op, Request, exchange
 from ..verdict import Unavailable
+from .nodes import Node
 
-# Each extent has a page of block CRCs in this file, at its number.
-CRC_FILE, CRC_PAGE = "EXTENT_CRC", 4096
 # A host that got an extent this much later than another one may have copied it from there.
 REPAIRED_AFTER_S = 30
 
@@ -34,29 +34,32 @@ def are_witnesses(hosts: Iterable[str], partition: int) -> bool:
     return all(max(it) - min(it) <= REPAIRED_AFTER_S for it in times.values())
 
 
-class Synced:
-    """The normal extents of a replica as they are now."""
+def write_back(nodes: Iterable[Node]) -> None:
+    for disk in (disk for node in nodes for disk in node.working_disks()):
+        images.write_back(disk)
 
-    def __init__(self, replica: Path) -> None:
-        self.replica = replica
-        self.extents: dict[int, tuple[bytes, bytes]] = {}
-        with (replica / CRC_FILE).open("rb") as crcs:
-            for extent in set(extent_sizes(replica)) - set(TINY_EXTENTS):
-                crcs.seek(extent * CRC_PAGE)
-                with contextlib.suppress(FileNotFoundError):
-                    data = (replica / str(extent)).read_bytes()
-                    self.extents[extent] = data, crcs.read(CRC_PAGE)
 
-    def restore(self) -> int:
-        """Undoes the overwrites since then, while the node is down. Returns in how many extents."""
-        changed = 0
-        for extent, size in extent_sizes(self.replica).items():
-            data, crc = self.extents.get(extent, (b"", b""))
-            path = self.replica / str(extent)
-            if size == len(data) > 0 and path.read_bytes() != data:
-                changed += 1
-                with path.open("r+b") as file, (self.replica / CRC_FILE).open("r+b") as crcs:
-                    file.write(data)
-                    crcs.seek(extent * CRC_PAGE)
-                    crcs.write(crc)
-        return changed
+def cut(nodes: list[Node], unwritten: Collection[Path]) -> None:
+    """The nodes lose their power just after the kernel has written all but these paths."""
+    for node in nodes:
+        node.has_lost_power = True
+        node.send(signal.SIGSTOP)
+    for node in nodes:
+        for disk in node.working_disks():
+            _write_all(disk, unwritten)
+            images.shut_down(disk)
+        node.kill()
+        for disk in node.working_disks():
+            images.mount_again(node.image_of[disk], disk)
+
+
+def _write_all(path: Path, unwritten: Collection[Path]) -> None:
+    if path in unwritten:
+        return
+    for inner in path.iterdir() if path.is_dir() else []:
+        _write_all(inner, unwritten)
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)

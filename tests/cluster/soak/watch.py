@@ -4,6 +4,7 @@ import contextlib
 import threading
 import time
 
+from .. import raft_logs
 from ..api import Json
 from ..verdict import say
 from .journal import TRANSIENT, count, fail, is_news
@@ -86,7 +87,10 @@ class Watch:
     def _processes(self) -> None:
         for node in self.lab.masters + self.lab.nodes:
             if (process := node.process) and process.poll() is not None and node.process:
-                fail("exit", f"{node.addr} exited by itself with {process.returncode}")
+                if node.has_lost_power and raft_logs.repair(node.home, node.working_disks()):
+                    count("exits at a hole in a raft log", "data")
+                else:
+                    fail("exit", f"{node.addr} exited by itself with {process.returncode}")
                 node.is_away()
                 node.start()
         self.lab.leader = self.lab.get("/admin/getCluster", 8)["LeaderAddr"]
