@@ -3,13 +3,15 @@
 use super::files::LIMITED_VOLUME;
 use super::fleet::{Kind, Node, Part, State};
 use crate::ids::PartitionId;
-use crate::model::pools::MEMORY_STORE;
 use crate::wire::report::{DataPartitionReport, DiskStat, MetaPartitionReport};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
+
+/// The store mode of a meta partition that is held in memory.
+const MEMORY_STORE: u8 = 1;
 
 const GIB: u64 = 1 << 30;
 /// Capacity of a data node, and of each of its two disks together.
