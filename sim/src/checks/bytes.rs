@@ -15,8 +15,6 @@ use crate::nodes::{Cause, Fleet, Holding, Holdings, Page};
 use crate::tally;
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Duty, Finding, FindingKind, Move, PartitionKind, Phase, Task};
-use cfs_master::plan::moves::gate::Proof;
-use cfs_master::plan::overdue::Overdue;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,8 +39,8 @@ struct Removal {
     left_first: bool,
     /// It has been the only replica.
     was_alone: bool,
-    /// What in the master's own records said that this replica may have more than the others.
-    doubt: Option<&'static str>,
+    /// The pages that it alone had when it left, where the master had reason to doubt the others.
+    doubted: BTreeSet<Page>,
 }
 
 #[derive(Default)]
@@ -97,20 +95,12 @@ fn hosts<'a>(state: &State, id: PartitionId, all: &'a Holdings) -> Vec<&'a Holdi
     hosts.iter().filter_map(|it| all.by_node.get(it)).collect()
 }
 
-/// The replica leaves unread, although the records doubt the others.
-fn doubt(state: &State, id: PartitionId, from: &String, mv: Option<&Move>) -> Option<&'static str> {
-    let (dp, mv) = (state.data_partitions.get(&id)?, mv?);
-    let proof: Proof = mv.extra.part();
-    if proof.is_made && !proof.absent.contains(from) {
-        return None;
-    }
-    let (overdue, others) = (Overdue::with_last_copies(state, id), dp.hosts.len() - 1);
-    let doubts = [
-        (overdue.were_others_down(dp, from, &mv.to.addr), "the others were down together"),
-        (overdue.has_copy(id) && others <= 2, "a copy was not compared"),
-        (findings(state, id).iter().any(|it| !it.certain), "a finding was uncertain"),
-    ];
-    doubts.into_iter().find(|it| it.0).map(|it| it.1)
+/// These replicas lack the page for one reason, which shows in their starts or in the moves that made them.
+fn share_loss(replicas: &[&Holding], page: Page, began: i64) -> bool {
+    let causes = || replicas.iter().map(|it| it.wrong[&page]);
+    let mut originals = causes().filter(|it| *it != Some(Cause::Inherited));
+    let have_one_source = replicas.len() > 1 && originals.clone().count() <= 1;
+    have_one_source || originals.all(|it| matches!(it, Some(Cause::Power(at)) if at < began))
 }
 
 impl Bytes {
@@ -149,13 +139,10 @@ impl Bytes {
             }
             let has_left = |it: &String| !new.has_host(it) && mv.is_none_or(|mv| mv.to.addr != *it);
             for from in counted(last, key).into_iter().filter(has_left) {
-                let removal = self.removal(last, *id, from, mv);
-                let all = fleet.holdings(id.0);
-                removal.check(
-                    &all,
-                    &hosts(state, *id, &all),
-                    self.found.get(id).map_or(&[], Vec::as_slice),
-                )?;
+                let (mut removal, all) = (self.removal(last, *id, from, mv), fleet.holdings(id.0));
+                let staying = hosts(state, *id, &all);
+                removal.check(&all, &staying, self.found.get(id).map_or(&[], Vec::as_slice))?;
+                removal.note_doubts(&all, &staying, findings(last, *id));
                 self.undoable.push(removal);
             }
         }
@@ -194,7 +181,7 @@ impl Bytes {
             frees_space: mv.is_some_and(|it| it.duty == Some(Duty::Space)),
             left_first: mv.is_some_and(|it| it.task == Task::Replace),
             was_alone: self.were_alone.contains(&(id, from.clone())),
-            doubt: doubt(state, id, &from, mv),
+            doubted: BTreeSet::new(),
             from,
         }
     }
@@ -282,8 +269,16 @@ impl Removal {
         }
     }
 
+    fn note_doubts(&mut self, all: &Holdings, staying: &[&Holding], findings: &[Finding]) {
+        let Some(old) = all.by_node.get(&self.from) else { return };
+        self.doubted = only_on(old, staying);
+        self.doubted.retain(|page| {
+            share_loss(staying, *page, self.began)
+                || findings.iter().any(|it| it.extent == page.0 && !it.certain)
+        });
+    }
+
     fn check_deletion(&self, all: &Holdings, staying: &[&Holding]) -> Result<(), Violation> {
-        let doubt = self.doubt;
         let Some(old) =
             all.by_node.get(&self.from).filter(|_| !self.frees_space && !staying.is_empty())
         else {
@@ -301,14 +296,12 @@ impl Removal {
                 |it: &&Holding| was_visible(it.wrong[&page], [it, old], self.began, all.now);
             let verdict = self.violation(
                 "T12",
-                format!(
-                    "with the last right copy of {page:?}, and has no backup; doubt: {doubt:?}"
-                ),
+                format!("with the last right copy of {page:?}, and has no backup"),
             );
             // A later copy of the heir does not tell when that was damaged.
             let is_heir_wrong = heir.is_some_and(|it| it.wrong.contains_key(&page) && visible(&it));
             let is_needed = (self.is_forced || is_heir_wrong) && staying.iter().all(visible);
-            Exemption::NoEvidence.excuses(verdict, !is_needed && doubt.is_none())?;
+            Exemption::NoEvidence.excuses(verdict, !is_needed && !self.doubted.contains(&page))?;
         }
         Ok(())
     }
@@ -337,7 +330,7 @@ mod tests {
             frees_space: false,
             left_first: false,
             was_alone: false,
-            doubt: None,
+            doubted: BTreeSet::new(),
         };
         removal.check(&Holdings { now: 9, by_node }, &[&new], &[]).err().map(|it| it.invariant)
     }
