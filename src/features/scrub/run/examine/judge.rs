@@ -6,12 +6,38 @@ use crate::features::scrub::rules::lists::Listed;
 use crate::features::scrub::run::restarts;
 use crate::master::compare::{Difference, crc_of};
 use crate::master::fresh::report_now;
-use crate::model::{Finding, PartitionKind};
+use crate::model::{Damage, Finding, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::capability::MOVES;
 use crate::plan::origins::Origins;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
+
+/// The finding on record for a page.
+#[derive(Clone, Copy)]
+struct Earlier<'a> {
+    finding: &'a Finding,
+    holds: bool,
+}
+
+/// The hosts to hide for an uncertain finding. `restarted`: those that the restarts since the last scrub point to.
+fn suspects(
+    finding: &Finding,
+    restarted: Option<Vec<String>>,
+    earlier: Option<Earlier<'_>>,
+) -> Vec<String> {
+    match (restarted, earlier) {
+        (Some(hosts), Some(earlier)) if !mutant!("a restart explains an older difference") => {
+            hosts.into_iter().filter(|it| earlier.finding.suspects.contains(it)).collect()
+        }
+        (Some(hosts), _) => hosts,
+        // The record of a restart ends with its scrub.
+        (None, Some(earlier)) if earlier.holds && earlier.finding.nodes == finding.nodes => {
+            earlier.finding.suspects.clone()
+        }
+        (None, _) => Vec::new(),
+    }
+}
 
 impl Examiner<'_> {
     /// A condemned or suspected replica is hidden from clients, and its partition takes no appends until it is replaced.
@@ -59,16 +85,14 @@ impl Examiner<'_> {
         let origins = self.fresh_origins().await?;
         let state = self.replicas.master.state();
         let damage = state.damage.get(&self.replicas.id);
-        let earlier = damage.iter().flat_map(|damage| {
-            damage.findings.iter().filter(|it| self.still_holds(it, damage.since))
-        });
         let judge = |(crcs, page): (Vec<Crcs>, Difference)| {
             let Difference { extent, offset, kind, groups, .. } = page;
             let mut finding = Finding { extent, offset, kind, ..Finding::default() };
+            let earlier = damage.and_then(|it| self.earlier(it, &finding));
             // After a joint restart a later page of the extent may be right on the condemned host alone.
-            let same = earlier.clone().find(|it| it.certain && is_same_page(it, &finding));
-            let same = same.filter(|_| origins.restarts.is_empty());
-            let known = same.map_or(&[][..], |it| &it.nodes);
+            let proven = earlier.filter(|it| it.holds && it.finding.certain);
+            let known = proven.filter(|_| origins.restarts.is_empty());
+            let known = known.map_or(&[][..], |it| &it.finding.nodes);
             let files = &self.files(extent);
             let evidence =
                 Evidence { groups: &groups, crcs: &crcs, origins: &origins, files, known };
@@ -76,23 +100,16 @@ impl Examiner<'_> {
                 blame::of_difference(&state, &self.dp, &evidence);
             finding.certain &= self.may_condemn();
             if !finding.certain && self.may_condemn() {
-                // The record of a restart ends with its scrub.
-                let same = earlier
-                    .clone()
-                    .find(|it| is_same_page(it, &finding) && it.nodes == finding.nodes);
-                let known = || same.map(|it| it.suspects.clone()).unwrap_or_default();
-                let mut suspects = origins.suspects(&groups).unwrap_or_else(known);
-                let mut all = damage.iter().flat_map(|it| &it.findings);
-                if let Some(first) = all.find(|it| is_same_page(it, &finding))
-                    && !mutant!("a restart explains an older difference")
-                {
-                    suspects.retain(|it| first.suspects.contains(it));
-                }
-                finding.suspects = suspects;
+                finding.suspects = suspects(&finding, origins.suspects(&groups), earlier);
             }
             finding
         };
         Ok(with_crcs.into_iter().map(judge).collect())
+    }
+
+    fn earlier<'a>(&self, damage: &'a Damage, page: &Finding) -> Option<Earlier<'a>> {
+        let finding = damage.findings.iter().find(|it| is_same_page(it, page))?;
+        Some(Earlier { finding, holds: self.still_holds(finding, damage.since) })
     }
 
     /// An overwrite may have repaired the condemned page, and another host may then have lost it with its power.
