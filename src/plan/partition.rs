@@ -230,6 +230,11 @@ pub fn is_reported<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &st
     liveness.is_active() && replica.is_some_and(|it| Some(it.heard_at()) >= heard)
 }
 
+/// The replica is reported and not stuck, so it would take part in raft if its group had a quorum.
+pub fn runs_raft<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
+    is_reported(cluster, partition, addr) && !is_stuck(cluster, partition, addr)
+}
+
 /// The node is up and reports, but no replica of the partition.
 pub fn is_lost<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
     cluster.reports.liveness(P::KIND, addr, cluster.now).is_active()

@@ -11,7 +11,7 @@ use crate::plan::margin::quorum;
 use crate::plan::moves::allowed::{lacks_replica, stalls_pair};
 use crate::plan::moves::attempts::Paused;
 use crate::plan::moves::gate::permit_meta_by_force;
-use crate::plan::partition::{Partition, is_lost, is_reported, is_stuck, life};
+use crate::plan::partition::{Partition, is_lost, is_stuck, life, runs_raft};
 use crate::plan::volume::may_be_removed;
 use crate::state::State;
 use crate::wire::reply::ApiError;
@@ -101,9 +101,7 @@ fn look<P: Partition>(
     // A meta replica without a leader calls itself unavailable.
     let lives = |host: &&&String| match P::KIND {
         PartitionKind::Data => life(cluster, partition, host) == Life::Live,
-        PartitionKind::Meta => {
-            is_reported(cluster, partition, host) && !is_stuck(cluster, partition, host)
-        }
+        PartitionKind::Meta => runs_raft(cluster, partition, host),
     };
     let left = stay.iter().filter(lives).map(|host| (*host).clone()).collect();
     let broken = Broken { of, volume, lost: lost.into_iter().cloned().collect(), left };

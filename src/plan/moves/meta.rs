@@ -24,7 +24,7 @@ use super::{BACK_WITHIN, JOIN_TRIES, LATE_MAX, RETRY_LACKING_AFTER};
 use crate::capability::may_copy;
 use crate::life::Life;
 use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
-use crate::partition::{Partition, is_reported, is_stuck, life};
+use crate::partition::{Partition, life, runs_raft};
 use crate::quorum::Quorum;
 use crate::volume::may_be_removed;
 use crate::waits::Reason;
@@ -274,7 +274,7 @@ fn forcing(view: &View<'_>, mp: &MetaPartition) -> Action {
     if let Some(wait) = view.not_yet() {
         return wait;
     }
-    if is_reported(cluster, mp, &mv.from) && !is_stuck(cluster, mp, &mv.from) && !view.in_doubt() {
+    if runs_raft(cluster, mp, &mv.from) && !view.in_doubt() {
         return Action::Change(failed(view, ApiError::internal(format!("{} is back", mv.from))));
     }
     match permit_meta_by_force(cluster, mp, &mv.from) {

@@ -9,7 +9,7 @@ use crate::model::{MetaPartition, Move};
 use crate::moves::meta::allowed::majority_is_left;
 use crate::moves::movable::is_relieved;
 use crate::mutants::mutant;
-use crate::partition::{Partition, is_reported, is_stuck, life};
+use crate::partition::{Partition, life, runs_raft};
 use crate::wire::reply::ApiError;
 
 /// # Errors
@@ -42,9 +42,7 @@ pub fn permit_meta_by_force(
     mp: &MetaPartition,
     addr: &str,
 ) -> Result<(Permit, Vec<String>), ApiError> {
-    let stays = |host: &&String| {
-        *host != addr && is_reported(cluster, mp, host) && !is_stuck(cluster, mp, host)
-    };
+    let stays = |host: &&String| *host != addr && runs_raft(cluster, mp, host);
     let staying = Vec::from_iter(mp.hosts.iter().filter(stays).cloned());
     if !staying.iter().any(|host| is_complete(cluster.state, mp.key(), host)) {
         return Err(ApiError::internal("no complete replica is left")
