@@ -1,11 +1,13 @@
 //! The power cuts that probes have found traces of. Nodes can lose writes from shortly before one, under any master.
 
+use crate::cluster::Cluster;
 use crate::model::record::Extension;
 use crate::model::{PartitionKey, PartitionKind};
-use crate::overdue::Overdue;
+use crate::overdue::{Overdue, SAFE_AFTER_SECS};
 use crate::state::State;
 use rangemap::RangeSet;
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// `health` reports a power cut for so long after its last trace was found, seconds.
 const REPORTED_FOR_SECS: u64 = 24 * 3_600;
@@ -41,7 +43,8 @@ impl PowerLoss {
     }
 
     /// The record with these further partitions, if that changes it.
-    pub fn updated(state: &State, found: &[PartitionKey], wall_secs: i64) -> Option<Self> {
+    pub fn updated(cluster: &Cluster<'_>, found: &[PartitionKey]) -> Option<Self> {
+        let Cluster { state, wall_secs, .. } = *cluster;
         let before = Self::of(state, wall_secs).unwrap_or_default();
         let mut it = before.clone();
         for (kind, id) in found {
@@ -53,8 +56,20 @@ impl PowerLoss {
             it.until = wall_secs;
         }
         if it != Self::default() && it.is_close_to(wall_secs) {
-            it.since = it.since.into_iter().chain(Overdue::of(state).at_risk_since()).min();
+            let of_meta = found.iter().filter_map(|key| meta_at_risk_since(cluster, *key));
+            it.since = of_meta.chain(it.since).chain(Overdue::of(state).at_risk_since()).min();
         }
         (it != before).then_some(it)
     }
+}
+
+/// No record has the restarts of meta nodes. So only a leader that has stayed up can date them.
+fn meta_at_risk_since(cluster: &Cluster<'_>, (kind, id): PartitionKey) -> Option<i64> {
+    let mp = cluster.state.meta_partitions.get(&id).filter(|_| kind == PartitionKind::Meta)?;
+    let secs_since = |at: Duration| cluster.now.saturating_sub(at).as_secs();
+    let starts = &cluster.reports.newcomers.starts;
+    let starts = mp.hosts.iter().filter_map(|host| starts.get(&(kind, host.clone())));
+    let recent = starts.filter(|it| secs_since(it.at) < DATED_WITHIN_SECS);
+    let heard = recent.map(|it| it.heard_before).min()??;
+    Some(cluster.wall_secs - secs_since(heard).cast_signed() - SAFE_AFTER_SECS)
 }

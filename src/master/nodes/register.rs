@@ -286,7 +286,8 @@ async fn started(
     if was_restored(&master.state()) {
         store_running_id(master, kind, addr, id).await?;
     }
-    let start = Start { at: master.env.now().0, id };
+    let at = master.env.now().0;
+    let start = Start { at, heard_before: master.reports().heard(kind, addr, at).0, id };
     master.live().reports.newcomers.started((kind, addr.to_owned()), start);
     greet(master, kind, addr);
     Ok(())

@@ -101,8 +101,9 @@ pub(crate) async fn round(master: &Master, term: Term) {
 }
 
 async fn record_power_loss(master: &Master) {
-    let (found, wall) = (master.live().probes.lost_logs.clone(), master.env.wall().secs());
-    let Some(record) = PowerLoss::updated(&master.state(), &found, wall) else { return };
+    let found = master.live().probes.lost_logs.clone();
+    let record = PowerLoss::updated(&master.moment().view(&master.reports()), &found);
+    let Some(record) = record else { return };
     let recorded = master.commit("power loss", |_, txn| {
         edit_scrub_part(txn, |it: &mut PowerLoss| it.clone_from(&record));
         Ok(())

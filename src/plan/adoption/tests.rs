@@ -185,7 +185,8 @@ fn an_unrecorded_replica_stays_unresolved_through_a_restart_and_a_failover() {
     pass(&mut world, 60);
     assert_eq!(open(&world), [Open::Nodes(vec![addr.clone()])]);
     for _ in 0..2 {
-        let start = Start { at: world.now, id: world.state.peer(kind, &addr).unwrap().id };
+        let id = world.state.peer(kind, &addr).unwrap().id;
+        let start = Start { at: world.now, heard_before: None, id };
         world.reports.newcomers.started((kind, addr.clone()), start);
         world.reports.meta_node_registered(&addr);
         world.hear_meta(&addr, meta_heartbeat(64, 1, &[]));

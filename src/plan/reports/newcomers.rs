@@ -19,6 +19,8 @@ pub type NodeKey = (PartitionKind, String);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Start {
     pub at: Duration,
+    /// Its last report before that, if this leader has had one.
+    pub heard_before: Option<Duration>,
     /// The id that its process runs with.
     pub id: NodeId,
 }

@@ -117,6 +117,7 @@ def fork(run: Run, volume: Volume, later_files: int = 3) -> None:
     scene.heals()
     told = run.cluster.ctl("health")[1]
     require("POWER_LOSS" in told and "meta partitions" in told, told)
+    require("--at-risk-since 2" in told, f"the window has no start: {told}")
 
 
 def passed_fork(run: Run, volume: Volume) -> None:
