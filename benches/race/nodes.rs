@@ -44,6 +44,8 @@ struct Switches {
     is_hushed: AtomicBool,
     /// Responses of a data node without replicas, between two with them.
     unlisted: AtomicU64,
+    /// The applied index of every replica. Without progress, probes would find them all stuck.
+    applied: AtomicU64,
 }
 
 struct Node {
@@ -202,10 +204,11 @@ impl Node {
     async fn serve(self: Arc<Self>, mut stream: Stream) -> io::Result<()> {
         loop {
             let packet = packets::read(&mut stream).await?;
-            let said = match packet.header.opcode {
+            let applied = self.switches.applied.load(Ordering::Relaxed).to_be_bytes();
+            let said: &[u8] = match packet.header.opcode {
                 Opcode::CREATE_DATA_PARTITION | Opcode::CREATE_META_PARTITION => {
                     self.keep(serde_json::from_slice::<Task>(&packet.data)?.request);
-                    DISK
+                    DISK.as_bytes()
                 }
                 Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT => {
                     if !self.switches.is_hushed.load(Ordering::Relaxed) {
@@ -213,13 +216,17 @@ impl Node {
                         let report = self.clone().report(packet.data.clone());
                         tokio::spawn(tokio::time::timeout(REPORT_TIMEOUT, report));
                     }
-                    ""
+                    b""
                 }
-                Opcode::LOAD_META_PARTITION => "{}",
-                Opcode::GET_APPLIED_ID => "\0\0\0\0\0\0\0\0",
-                _ => "",
+                Opcode::LOAD_META_PARTITION => b"{}",
+                Opcode::RANDOM_WRITE => {
+                    self.switches.applied.fetch_add(1, Ordering::Relaxed);
+                    b""
+                }
+                Opcode::GET_APPLIED_ID => &applied,
+                _ => b"",
             };
-            packets::write(&mut stream, &packet.reply(ResultCode::OK, said.into())).await?;
+            packets::write(&mut stream, &packet.reply(ResultCode::OK, said.to_vec().into())).await?;
         }
     }
 
