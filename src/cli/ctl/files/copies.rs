@@ -25,7 +25,7 @@ pub struct File {
     /// The hosts that would not apply an overwrite.
     pub stuck: Vec<String>,
     keys: Vec<Key>,
-    /// The hosts of each partition, sorted. A replica that is being copied is left out.
+    /// The hosts of each partition, those without findings first. A replica that is being copied is left out.
     hosts: BTreeMap<u64, Vec<String>>,
 }
 
@@ -52,9 +52,9 @@ impl File {
                 row.replicas.iter().filter(|it| it.state == "stuck").map(|it| it.node.clone()),
             );
             let complete = row.replicas.into_iter().filter(|it| it.state != "copying");
-            let mut all = Vec::from_iter(complete.map(|it| it.node));
-            all.sort();
-            hosts.insert(id, all);
+            let mut all = Vec::from_iter(complete);
+            all.sort_by_key(|it| (it.state == "damaged", it.state == "differs", it.node.clone()));
+            hosts.insert(id, all.into_iter().map(|it| it.node).collect());
         }
         Ok(Self { size, stuck, keys, hosts })
     }

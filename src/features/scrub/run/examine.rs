@@ -3,6 +3,7 @@
 //! Bytes that a replica lacks prove nothing. A deletion reaches the replicas one by one, and a meta node
 //! retries a failed one only after minutes. No packet tells a deleted extent from a lost one.
 
+mod hiding;
 mod judge;
 
 use crate::features::scrub::rules::lists::{Listed, by_extent};
@@ -59,6 +60,8 @@ pub(super) struct Examiner<'a> {
     pub listings: Cow<'a, [Listing]>,
     /// The extents whose replicas are equal, with the CRC of what was read.
     pub equal: Vec<(Listed, u32)>,
+    /// Restored backups that lacked appends at the last judgement.
+    pub catching_up: Vec<String>,
 }
 
 /// The hosts that lack the page.
@@ -123,6 +126,7 @@ impl<'a> Examiner<'a> {
             bytes_read: 0,
             listings: Cow::default(),
             equal: Vec::new(),
+            catching_up: Vec::new(),
         }
     }
 

@@ -297,7 +297,9 @@ async fn confirm(
     let (has_ended, by) =
         (|old: &Finding| ended.contains(&old), By::Confirmation { unlisted_read });
     store(master, &examiner.dp, &seen.findings, &has_ended, by).await?;
-    master.live().features.scrubber.judged.insert(id, judged);
+    if examiner.catching_up.is_empty() {
+        master.live().features.scrubber.judged.insert(id, judged);
+    }
     Ok(())
 }
 

@@ -8,7 +8,6 @@ use crate::master::compare::{Difference, crc_of};
 use crate::master::fresh::report_now;
 use crate::model::{Damage, Finding, PartitionKind};
 use crate::mutants::mutant;
-use crate::plan::capability::MOVES;
 use crate::plan::origins::Origins;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
@@ -40,17 +39,15 @@ fn suspects(
 }
 
 impl Examiner<'_> {
-    /// A condemned or suspected replica is hidden from clients, and its partition takes no appends until it is replaced.
-    fn may_condemn(&self) -> bool {
-        MOVES.require(&self.replicas.master.live().reports, &self.dp.hosts).is_ok()
-    }
-
     pub async fn judge(
         &mut self,
         lists: &BTreeMap<u64, &Listed>,
         Differences { pages, vanished }: Differences,
     ) -> Result<Seen, ApiError> {
         let (mut seen, mut differing) = (Seen::default(), Vec::new());
+        if !vanished.is_empty() {
+            self.find_catching_up().await;
+        }
         for page in pages {
             let (nodes, Difference { extent, offset, kind, .. }) =
                 (lacking(&page).to_vec(), page.clone());
@@ -60,7 +57,7 @@ impl Examiner<'_> {
             } else if !self.is_minority(&nodes) {
                 continue;
             } else if nodes.iter().all(has_vanished) || mutant!("an absence is damage") {
-                let (certain, suspects) = (self.may_condemn(), Vec::new());
+                let (certain, suspects) = (self.may_hide(&nodes), Vec::new());
                 seen.findings.push(Finding { extent, offset, kind, nodes, certain, suspects });
             } else {
                 seen.absences.push((extent, offset + 1));
@@ -82,6 +79,7 @@ impl Examiner<'_> {
         for (listed, page) in pages {
             with_crcs.push((self.crcs(listed, page.extent).await?, page));
         }
+        self.find_catching_up().await;
         let origins = self.fresh_origins().await?;
         let state = self.replicas.master.state();
         let damage = state.damage.get(&self.replicas.id);
@@ -98,9 +96,10 @@ impl Examiner<'_> {
                 Evidence { groups: &groups, crcs: &crcs, origins: &origins, files, known };
             Blame { nodes: finding.nodes, certain: finding.certain } =
                 blame::of_difference(&state, &self.dp, &evidence);
-            finding.certain &= self.may_condemn();
-            if !finding.certain && self.may_condemn() {
-                finding.suspects = suspects(&finding, origins.suspects(&groups), earlier);
+            finding.certain &= self.may_hide(&finding.nodes);
+            let suspects = suspects(&finding, origins.suspects(&groups), earlier);
+            if !finding.certain && self.may_hide(&suspects) {
+                finding.suspects = suspects;
             }
             finding
         };
