@@ -161,7 +161,7 @@ async fn probe_all(master: &Master, term: Term, turns: Vec<(PartitionKey, Turn)>
 #[derive(PartialEq)]
 enum Progress {
     Failed,
-    /// A host that is starting could not be tried.
+    /// A host is still starting, or catching up.
     Partial,
     Complete,
 }

@@ -50,15 +50,20 @@ pub(super) async fn probe(master: &Master, term: Term, id: PartitionId) -> Progr
         hosts: hosts.clone(),
         is_forbidden: state.volumes.get(&dp.vol_id).is_some_and(|it| it.forbidden),
     };
-    let baseline = master.live().probes.staleness.baseline(dp, probed);
-    let mut outcome = if hosts.is_empty() { Outcome::default() } else { probe.run().await };
+    let (mut outcome, mut stale) = (Outcome::default(), Vec::new());
+    if !hosts.is_empty() {
+        let baseline = master.live().probes.staleness.baseline(dp, probed);
+        outcome = probe.run().await;
+        stale = master.live().probes.staleness.judge(dp, baseline, &outcome);
+    }
     if outcome.seen.failure.is_none() && outcome.before.len() == dp.hosts.len() {
         outcome.seen.failure = try_appends(master, dp).await.err();
     }
-    let stale = master.live().probes.staleness.judge(id, baseline, &outcome);
+    let in_step = outcome.in_step();
+    let is_catching_up =
+        |host: &String| outcome.after.contains_key(host) && !in_step.contains(host);
+    let hides_backlog = dp.stale_hosts().iter().any(is_catching_up);
     let Outcome { seen, had_gap, .. } = outcome;
-    let applying = seen.hosts.iter().filter(|it| it.1 == Response::Applies);
-    let applying = Vec::from_iter(applying.map(|it| it.0.clone()));
     let is_new_hole = |(host, it): &(String, Response)| {
         *it == Response::Stopped
             && probed.suspect(key, host).is_none_or(|it| it.sign != Sign::Stopped)
@@ -67,10 +72,10 @@ pub(super) async fn probe(master: &Master, term: Term, id: PartitionId) -> Progr
     if had_gap || seen.hosts.iter().any(is_new_hole) {
         master.live().probes.note_lost_log(key);
     }
-    let progress = progress(&cluster, &**dp, &seen);
+    let progress = if hides_backlog { Progress::Partial } else { progress(&cluster, &**dp, &seen) };
     note(master, &**dp, dp.vol_id, seen);
     find_expendable(master, id).await;
-    stale::note(master, dp, &stale, &applying);
+    stale::note(master, dp, &stale, &in_step);
     progress
 }
 

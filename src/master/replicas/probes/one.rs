@@ -51,8 +51,22 @@ pub(super) struct Outcome {
     pub had_gap: bool,
     /// The applied indexes before the probe.
     pub before: BTreeMap<String, u64>,
-    /// The highest one afterwards, of the replicas that apply entries.
-    pub reached: u64,
+    /// Those afterwards, of the replicas that apply entries.
+    pub after: BTreeMap<String, u64>,
+}
+
+impl Outcome {
+    /// The highest index before and after the probe, of the replicas that apply entries.
+    pub fn group(&self) -> Option<(u64, u64)> {
+        let before = self.after.keys().filter_map(|it| self.before.get(it)).max();
+        before.copied().zip(self.after.values().copied().max())
+    }
+
+    /// The replicas that apply entries, and have no backlog from before the probe.
+    pub fn in_step(&self) -> Vec<String> {
+        let goal = self.group().map(|(before, after)| before.min(after));
+        self.after.iter().filter(|it| Some(*it.1) >= goal).map(|it| it.0.clone()).collect()
+    }
 }
 
 impl Probe<'_> {
@@ -153,7 +167,7 @@ impl Probe<'_> {
                     true => outcome.seen.hosts.push((host.into(), Response::Lags(Sign::Behind))),
                     false => {
                         outcome.seen.hosts.push((host.into(), Response::Applies));
-                        outcome.reached = outcome.reached.max(applied);
+                        outcome.after.insert(host.into(), applied);
                     }
                 }
             }

@@ -1,4 +1,4 @@
-//! Hides the stuck data replicas that have missed overwrites, and shows them again when they apply entries.
+//! Hides the stuck data replicas that have missed overwrites, and shows them again when they have caught up.
 //!
 //! A partition that hides a replica refuses appends. So a stuck replica stays in service while it misses only probes.
 
@@ -14,75 +14,81 @@ use crate::plan::partition::Partition;
 use crate::plan::stuck::{Probed, Response};
 use crate::state::State;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 #[derive(Default)]
 pub(super) struct Staleness {
-    /// The applied index after the last probe of each partition in which a replica lags.
-    reached: BTreeMap<PartitionId, u64>,
+    /// The indexes that only probes have written, at the end of each log of which a replica lags or is down.
+    probed: BTreeMap<PartitionId, RangeInclusive<u64>>,
     /// The hosts to hide, until that is on record. `None`: no replica is stuck.
     changes: BTreeMap<PartitionId, Option<Vec<String>>>,
 }
 
-/// What a partition had applied when only probes had written to it last.
-#[derive(Clone, Copy)]
+/// What is known of a partition's log before a probe.
 pub(super) enum Baseline {
     /// All replicas were in step, so each one's own index tells.
     Own,
-    At(u64),
+    Probed(RangeInclusive<u64>),
     /// Another probe may have written since.
     Unknown,
 }
 
 impl Staleness {
-    /// Precedes a probe.
+    /// Precedes a probe that writes.
     pub fn baseline(&mut self, dp: &DataPartition, probed: &Probed) -> Baseline {
-        match self.reached.remove(&dp.partition_id) {
-            Some(index) => Baseline::At(index),
+        match self.probed.remove(&dp.partition_id) {
+            Some(indexes) => Baseline::Probed(indexes),
             None if dp.stale.is_some() || probed.has_faults(dp.key()) => Baseline::Unknown,
             None => Baseline::Own,
         }
     }
 
     /// The lagging hosts that have missed other entries than those of probes.
-    pub fn judge(&mut self, id: PartitionId, baseline: Baseline, outcome: &Outcome) -> Vec<String> {
-        let (applying, lagging): (Vec<_>, Vec<_>) =
-            outcome.seen.hosts.iter().partition(|it| it.1 == Response::Applies);
-        let group = applying.iter().filter_map(|it| outcome.before.get(&it.0)).max();
-        let Some(group) = group.filter(|_| !lagging.is_empty()) else { return Vec::new() };
-        let reached = self.reached.entry(id).or_default();
-        *reached = outcome.reached.max(*reached);
-        let has_missed = |host: &String| match baseline {
-            Baseline::Own => outcome.before.get(host) != Some(group),
-            Baseline::At(index) => index != *group,
-            Baseline::Unknown => false,
+    pub fn judge(
+        &mut self,
+        dp: &DataPartition,
+        baseline: Baseline,
+        outcome: &Outcome,
+    ) -> Vec<String> {
+        let group = outcome.group().filter(|_| outcome.after.len() < dp.hosts.len());
+        let Some((before, after)) = group else { return Vec::new() };
+        let harmless = match baseline {
+            Baseline::Probed(indexes) if *indexes.end() == before => *indexes.start()..=u64::MAX,
+            Baseline::Probed(_) | Baseline::Own => before..=before,
+            Baseline::Unknown => 0..=u64::MAX,
         };
-        lagging.into_iter().map(|it| it.0.clone()).filter(has_missed).collect()
+        let probed = self.probed.entry(dp.partition_id).or_insert(*harmless.start()..=after);
+        *probed = *probed.start()..=after.max(*probed.end());
+        let lagging = outcome.seen.hosts.iter().filter(|it| it.1 != Response::Applies);
+        let has_missed =
+            |host: &String| outcome.before.get(host).is_some_and(|it| !harmless.contains(it));
+        lagging.map(|it| it.0.clone()).filter(has_missed).collect()
     }
 
     /// No probe would show its replicas again.
     pub fn forget(&mut self, state: &State, id: PartitionId) {
-        self.reached.remove(&id);
+        self.probed.remove(&id);
         if state.data_partitions.get(&id).is_some_and(|it| it.stale.is_some()) {
             self.changes.insert(id, None);
         }
     }
 }
 
-/// Takes in a probe that has found these hosts stale, and those applying entries.
-pub(super) fn note(master: &Master, dp: &DataPartition, stale: &[String], applying: &[String]) {
+/// Takes in a probe that has found these hosts stale, and those in step.
+pub(super) fn note(master: &Master, dp: &DataPartition, stale: &[String], in_step: &[String]) {
     let Live { probes, reports, .. } = &mut *master.live();
     for host in stale {
         reports.probed.suspect_mut(dp.key(), host).into_iter().for_each(|it| it.is_stale = true);
     }
     let is_to_hide = |host: &&String| match dp.stale_hosts().contains(host) {
-        true => !applying.contains(host),
+        true => !in_step.contains(host),
         false => {
             reports.probed.stuck(dp.key(), host).is_some_and(|it| it.is_stale)
                 && !mutant!("a stuck replica stays in service")
         }
     };
     let is_marked = match dp.stale {
-        Some(_) => dp.hosts.iter().any(|it| !applying.contains(it)),
+        Some(_) => dp.hosts.iter().any(|it| !in_step.contains(it)),
         None => reports.probed.stuck_in(dp.key()).next().is_some(),
     };
     let hosts = is_marked.then(|| Vec::from_iter(dp.hosts.iter().filter(is_to_hide).cloned()));
@@ -121,6 +127,56 @@ pub(super) async fn record(master: &Master) {
             if changes.get(id) == Some(hosts) {
                 changes.remove(id);
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::stuck::Sign;
+    use crate::plan::world::World;
+
+    /// The first two hosts apply one entry after `group`. The third one stays at its index, or is down.
+    fn outcome(dp: &DataPartition, group: u64, third: Option<u64>) -> Outcome {
+        let mut outcome = Outcome::default();
+        for host in dp.hosts.iter().take(2) {
+            outcome.seen.hosts.push((host.clone(), Response::Applies));
+            outcome.before.insert(host.clone(), group);
+            outcome.after.insert(host.clone(), group + 1);
+        }
+        if let Some(index) = third {
+            outcome.seen.hosts.push((dp.hosts[2].clone(), Response::Lags(Sign::CutOff)));
+            outcome.before.insert(dp.hosts[2].clone(), index);
+        }
+        outcome
+    }
+
+    fn is_stale_after(probes: &[(u64, Option<u64>)]) -> bool {
+        let ((_, _, dp), mut staleness) = (World::with_data_partition(3), Staleness::default());
+        probes.iter().any(|(group, third)| {
+            let baseline = staleness.baseline(&dp, &Probed::default());
+            !staleness.judge(&dp, baseline, &outcome(&dp, *group, *third)).is_empty()
+        })
+    }
+
+    #[test]
+    fn a_replica_is_stale_only_if_it_has_missed_more_than_probes() {
+        assert!(!is_stale_after(&[(10, Some(10)), (11, Some(10))]));
+        assert!(!is_stale_after(&[(10, None), (11, None), (12, Some(10))]));
+        assert!(is_stale_after(&[(10, Some(9))]));
+        assert!(is_stale_after(&[(10, Some(10)), (12, Some(10))]));
+        assert!(is_stale_after(&[(10, None), (11, Some(9))]));
+        assert!(is_stale_after(&[(10, None), (12, None), (13, Some(10))]));
+    }
+
+    #[test]
+    fn a_replica_with_a_backlog_is_not_in_step() {
+        let (_, _, dp) = World::with_data_partition(3);
+        for (reached, in_step) in [(11, 2), (500, 3), (501, 3)] {
+            let mut outcome = outcome(&dp, 500, Some(10));
+            outcome.after.insert(dp.hosts[2].clone(), reached);
+            assert_eq!(outcome.in_step().len(), in_step, "at {reached}");
         }
     }
 }
