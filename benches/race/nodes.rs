@@ -226,7 +226,8 @@ impl Node {
                 Opcode::GET_APPLIED_ID => &applied,
                 _ => b"",
             };
-            packets::write(&mut stream, &packet.reply(ResultCode::OK, said.to_vec().into())).await?;
+            packets::write(&mut stream, &packet.reply(ResultCode::OK, said.to_vec().into()))
+                .await?;
         }
     }
 

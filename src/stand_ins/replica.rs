@@ -341,7 +341,8 @@ impl State {
 
     /// No replica had synced the last entries of its raft log, but each has stored its applied index.
     pub(super) fn shorten_log(&mut self, pid: u64, entries: usize) {
-        let group = self.group(pid);
+        let (now, group) = (self.now, self.group(pid));
+        group.next_cut = now + FIRST_CUT_AFTER;
         group.entries.truncate(group.entries.len().saturating_sub(entries));
         let last = group.last();
         for replica in self.nodes.iter_mut().filter_map(|it| it.replicas.get_mut(&pid)) {

@@ -1,6 +1,6 @@
 //! The attempts of a move: when the next one starts, and when none follows. [`Move::failures`] counts them.
 
-use super::{FAILURES_MAX, ROLLBACKS_MAX, advance};
+use super::{FAILURES_MAX, RETRY_LACKING_AFTER, ROLLBACKS_MAX, advance};
 use crate::model::record::Extension;
 use crate::model::{Move, PartitionKind, Phase};
 use crate::wire::peer::Peer;
@@ -41,6 +41,13 @@ pub(super) fn failed_at(mv: &Move) -> Option<i64> {
         true => mv.attempts.last().map(|it| it.at),
         false => Some(mv.since),
     }
+}
+
+/// The pause before the next attempt of a data move whose old replica has left, seconds. It grows, because some causes
+/// last. After a power cut, a copy can replay old overwrites without the later ones, until nodes truncate the log.
+pub(super) fn pause_while_lacking(mv: &Move) -> i64 {
+    let times = i64::from(mv.failures.saturating_sub(2).clamp(1, 4));
+    times * RETRY_LACKING_AFTER.as_secs().cast_signed()
 }
 
 /// Ends an attempt that has failed, and queues the move again.

@@ -18,7 +18,7 @@ use super::{
 };
 use super::{
     BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTION_INTERVAL, ELECTIONS_MAX, JOIN_TRIES,
-    LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
+    LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, UPGRADE_FIRST,
 };
 use crate::autopilot::Cause;
 use crate::capability::may_copy;
@@ -154,7 +154,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
         return wait_until(Reason::SortedByWeight, in_secs(begin));
     }
     let between = if from_is_gone {
-        RETRY_LACKING_AFTER.as_secs() as i64
+        attempts::pause_while_lacking(mv)
     } else if mv.error == APPENDS_CONTINUE && fence::must_leave_first(cluster, dp, mv) {
         BEGIN_AFTER_SECS
     } else {
