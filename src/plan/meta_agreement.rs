@@ -2,8 +2,9 @@
 //!
 //! The replicas of a busy partition are seldom at the same log index, and a node does not read its counts
 //! together with its index. So each sample of one replica is held against the two samples of another one whose
-//! indexes surround it. One sample between their counts shows agreement. Only many on the same side show a
-//! difference.
+//! indexes surround it. If those two have the same counts, the comparison is *exact*. One exact match shows
+//! agreement, and only many samples on the same side show a difference. A sample between two different counts
+//! can hide a small one, so it counts only after many looks without a better sign.
 
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
 use std::cmp::Ordering;
@@ -103,24 +104,46 @@ pub fn agree(one: &[Sample], other: &[Sample]) -> Option<bool> {
 fn compare(one: &[Sample], other: &[Sample]) -> Option<Sides> {
     let forward = Vec::from_iter(one.iter().filter_map(|it| place(it, other)));
     let backward = other.iter().filter_map(|it| place(it, one));
-    let backward = Vec::from_iter(backward.map(|it| it.map(Ordering::reverse)));
+    let reversed = |it: Place| Place { sides: it.sides.map(Ordering::reverse), ..it };
+    let backward = Vec::from_iter(backward.map(reversed));
     let all = || forward.iter().chain(&backward);
-    if all().any(|it| *it == EQUAL) {
+    let exact = Vec::from_iter(all().filter(|it| it.is_exact).map(|it| it.sides));
+    let (count, loose) =
+        (forward.len().max(backward.len()), Vec::from_iter(all().map(|it| it.sides)));
+    if exact.contains(&EQUAL) {
         return Some(EQUAL);
+    } else if count < SAMPLES_APART {
+        return None;
+    } else if exact.len() >= SAMPLES_APART {
+        return Some(steady(&exact));
     }
-    let first = all().next().filter(|_| forward.len().max(backward.len()) >= SAMPLES_APART)?;
-    let steady = |n: usize| all().all(|it| it[n] == first[n]).then_some(first[n]);
-    Some([0, 1].map(|n| steady(n).unwrap_or(Ordering::Equal)))
+    // More looks may confirm what the exact samples suggest.
+    let is_open = steady(&loose) == EQUAL && steady(&exact) != EQUAL && count < 2 * SAMPLES_APART;
+    (!is_open).then(|| steady(&loose))
 }
 
-/// Where a sample lies beside those of another replica. `None`: they do not surround its index.
-fn place(sample: &Sample, others: &[Sample]) -> Option<Sides> {
+/// The sides that all samples have.
+fn steady(all: &[Sides]) -> Sides {
+    let side =
+        |n: usize| all.first().map(|it| it[n]).filter(|side| all.iter().all(|it| it[n] == *side));
+    [0, 1].map(|n| side(n).unwrap_or(Ordering::Equal))
+}
+
+/// Where a sample lies beside those of another replica.
+struct Place {
+    sides: Sides,
+    is_exact: bool,
+}
+
+/// `None`: the others do not surround its index.
+fn place(sample: &Sample, others: &[Sample]) -> Option<Place> {
     let before = others.iter().rfind(|it| it.index <= sample.index)?;
     let after = others.iter().find(|it| it.index >= sample.index)?;
-    Some([0, 1].map(|n| {
+    let sides = [0, 1].map(|n| {
         let [one, other] = [before.counts[n], after.counts[n]];
         sample.counts[n].cmp(&sample.counts[n].clamp(one.min(other), one.max(other)))
-    }))
+    });
+    Some(Place { sides, is_exact: before.counts == after.counts })
 }
 
 #[cfg(test)]
@@ -156,6 +179,23 @@ mod tests {
     }
 
     proptest! {
+        /// Most entries change no count. A replica stays one dentry short while files are created.
+        #[test]
+        fn a_few_creations_do_not_hide_one_lost_dentry(
+            created_at in prop::collection::vec(0..72_u64, 0..4),
+            short in 0..3_usize,
+        ) {
+            let (hosts, mut samples) = (["a", "b", "c"], Samples::new());
+            let mut verdicts = (0..72).filter_map(|index| {
+                let at = index as usize % 3;
+                let files = 100 + created_at.iter().filter(|it| **it <= index).count() as u64;
+                let counts = [files, files - u64::from(at == short)];
+                samples.entry(hosts[at].into()).or_default().push(Sample { index, counts });
+                Groups::of(&samples).filter(|_| at == 2).map(|it| it.verdict())
+            });
+            prop_assert_eq!(verdicts.next(), deviate(&[hosts[short]]));
+        }
+
         /// Each entry creates a file. The replicas are read in turn, and so never at the same index.
         #[test]
         fn a_busy_partition_is_judged_too(
