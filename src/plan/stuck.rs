@@ -84,6 +84,8 @@ pub struct Failure {
     pub since: Duration,
     seen: Duration,
     pub why: String,
+    /// No replica has applied the probe.
+    pub commits_nothing: bool,
 }
 
 /// What is wrong with a partition.
@@ -188,14 +190,15 @@ impl Probed {
     pub fn note(&mut self, state: &State, key: PartitionKey, seen: Seen, now: Duration) {
         let (mut faults, is_moving) =
             (self.0.remove(&key).unwrap_or_default(), is_moving(state, key));
+        let commits_nothing = seen.hosts.iter().all(|it| it.1 != Response::Applies);
         for (host, response) in seen.hosts {
             let known = faults.stuck.remove(&host);
             let stuck = after(known, response, now).filter(|_| known.is_some() || !is_moving);
             faults.stuck.extend(stuck.map(|it| (host, it)));
         }
         let since = faults.failure.as_ref().map_or(now, |it| it.since);
-        faults.failure =
-            seen.failure.filter(|_| !is_moving).map(|why| Failure { since, seen: now, why });
+        let failure = |why| Failure { since, seen: now, why, commits_nothing };
+        faults.failure = seen.failure.filter(|_| !is_moving).map(failure);
         self.0.extend((!faults.is_empty()).then_some((key, faults)));
     }
 

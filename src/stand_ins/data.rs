@@ -253,6 +253,8 @@ fn overwrite(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Repli
     }
     if !state.leads(addr, pid) {
         return Err((ResultCode::TRY_OTHER_ADDR, "raft is not the leader"));
+    } else if !state.takes_overwrites(addr, pid) {
+        return Ok(Vec::new());
     }
     let data = packet.data.to_vec();
     state.append_entry(pid, Entry::Overwrite { extent: header.extent_id, offset, data });

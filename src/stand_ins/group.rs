@@ -55,12 +55,15 @@ impl State {
         first.filter(|_| has_votes(live) || has_votes(live + self.forked(kind, pid, members)))
     }
 
-    /// Meta replicas with a forked log still vote, and keep a leader in office.
+    /// Replicas that take no entries, and keep a leader in office. Meta replicas with a forked log still vote.
     fn forked(&self, kind: Kind, pid: u64, members: &[Peer]) -> usize {
+        if kind == Kind::Data && !self.groups.get(&pid).is_some_and(|it| it.keeps_leader) {
+            return 0;
+        }
         let votes = |node: &&Node| {
-            (kind, node.view.kind) == (Kind::Meta, Kind::Meta)
+            node.view.kind == kind
                 && node.is_reachable()
-                && node.view.parts.get(&pid).is_some_and(|it| it.is_ahead)
+                && node.view.parts.get(&pid).is_some_and(|it| it.is_ahead || it.has_crashed)
                 && members.iter().any(|it| it.id.0 == node.view.id)
         };
         self.nodes.iter().filter(votes).count()
@@ -70,6 +73,12 @@ impl State {
     pub(super) fn commits(&self, kind: Kind, pid: u64, members: &[Peer]) -> bool {
         self.leader(kind, pid, members).is_some()
             && self.live(kind, pid, members).count() * 2 > members.len()
+    }
+
+    /// The data replica leads a group that commits.
+    pub(super) fn takes_overwrites(&mut self, addr: &str, pid: u64) -> bool {
+        let members = self.known_to(addr, pid).unwrap_or_default();
+        self.leads(addr, pid) && self.commits(Kind::Data, pid, &members)
     }
 
     pub(super) fn has_crashed(&mut self, addr: &str, pid: u64) -> bool {

@@ -88,6 +88,11 @@ impl Fleet {
         self.lock().replica(addr, pid).into_iter().for_each(|(_, part)| part.is_ahead = true);
     }
 
+    /// The last healthy replica of the partition wins the election, and stays in office.
+    pub fn keep_leader(&self, pid: u64) {
+        self.lock().group(pid).keeps_leader = true;
+    }
+
     /// The machine of a data node loses its page cache. Files keep their lengths.
     pub fn lose_power(&self, addr: &str, lost: Lost) {
         let mut state = self.lock();

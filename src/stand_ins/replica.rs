@@ -74,6 +74,8 @@ pub struct Group {
     pub writes: u64,
     copies: u64,
     pub next_copy: Option<Harm>,
+    /// It has elected its leader before the followers stopped, and their nodes go on responding to heartbeats.
+    pub keeps_leader: bool,
     /// A replica that contradicted its CRC has been removed.
     pub had_wrong_crc: bool,
     /// The pages of an open file, which may have missed a newer host, and when they were appended.
@@ -355,7 +357,7 @@ impl State {
     /// Commits an entry through the leader that this node knows.
     pub fn commit(&mut self, addr: &str, pid: u64, entry: Entry) -> Option<()> {
         let members = self.replica(addr, pid)?.1.peers.clone();
-        self.leader(Kind::Data, pid, &members)?;
+        self.commits(Kind::Data, pid, &members).then_some(())?;
         self.append_entry(pid, entry);
         Some(())
     }

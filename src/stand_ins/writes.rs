@@ -114,7 +114,7 @@ impl Fleet {
                 let Some(&(extent, offset)) = pages.get(draw as usize % pages.len().max(1)) else {
                     return false;
                 };
-                let is_led = hosts.iter().any(|host| state.leads(host, pid));
+                let is_led = hosts.iter().any(|host| state.takes_overwrites(host, pid));
                 if is_led {
                     state.append_entry(pid, Entry::Overwrite { extent, offset, data });
                 }

@@ -11,6 +11,7 @@ from ..run import Run
 from ..volume import MIB, Layout, Volume
 from . import (
     autopilot,
+    data_logs,
     day,
     failures,
     incidents,
@@ -36,6 +37,8 @@ PASSED = Layout("passed", 1, 2 * MIB)
 TWICE = Layout("twice", 1, 2 * MIB)
 STORED = Layout("stored", 1, 2 * MIB)
 ALONE = Layout("alone", 1, 2 * MIB)
+HOLES = Layout("holes", 1, 16 * MIB)
+LATE = Layout("late", 1, 16 * MIB)
 LEADER = Layout("leader", 1, 16 * MIB)
 ROLLING = Layout("rolling", 1, 16 * MIB)
 SCRUB = Layout("scrub", 8, 8 * MIB)
@@ -92,6 +95,8 @@ CASES = [
     Case("meta-forks", "two cuts fork two logs", TWICE, meta_logs.two_forks, False),
     Case("meta-snapshot", "all logs end before a snapshot", STORED, meta_logs.snapshot),
     Case("meta-recover", "two meta nodes are lost", ALONE, meta_logs.recover, False),
+    Case("data-holes", "both followers stop at a hole", HOLES, data_logs.holes, False),
+    Case("data-fork", "one stops, and one has a longer log", LATE, data_logs.fork, False),
     Case("heal", "a data and a meta node stay dead", PILOTED, autopilot.heal, False),
     Case("scrub-removed", "find and repair a removed extent", SCRUB, scrub.removed_file, False),
     Case("incidents", "lose a node, a disk and the quorum", SCRUB, incidents.failures, False),

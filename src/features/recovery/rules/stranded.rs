@@ -1,4 +1,4 @@
-//! Data partitions in which all replicas but one have stopped their raft after a power cut.
+//! Data partitions in which all replicas but one are stuck after a power cut. That one may even stay the leader.
 //!
 //! A node syncs where it has truncated its raft log, but not the log. If the log ends before that, raft stops at its
 //! next entry. The last replica may have such a log too, and only an election shows that. So it first leads alone,
@@ -14,6 +14,7 @@ use crate::plan::moves::allowed::{is_healthy, is_outside_group};
 use crate::plan::moves::gate::{Basis, permit};
 use crate::plan::partition::{Partition, leader, members, reported_life};
 use crate::plan::stuck::{Sign, Stuck, is_moving};
+use cfs_master_base::quorum::Quorum;
 use std::collections::BTreeSet;
 
 #[derive(Debug, PartialEq)]
@@ -51,7 +52,8 @@ fn step(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Step> {
     let is_alone = |host: &&String| {
         members(cluster.reports, dp, host).is_some_and(|it| it.len() == 1) && dp.hosts.len() > 1
     };
-    let has_leader = leader(cluster, dp).is_some();
+    let leader = leader(cluster, dp);
+    let has_leader = leader.is_some();
     if let Some(host) = dp.hosts.iter().filter(is_alone).find(|it| has_stopped(it) && !has_leader) {
         return Some(Step::Rejoin(host.clone()));
     }
@@ -68,10 +70,16 @@ fn step(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Step> {
         return None;
     }
     let leads_alone = lost.iter().all(|host| is_outside_group(cluster, dp, host));
-    let cannot_elect = !has_leader && lost.iter().all(|it| has_stopped(it) && !is_alone(&it));
+    let running = lost.iter().filter(|it| !has_stopped(it)).count();
+    // A leader has all that was committed. But those that it drops must not elect another one.
+    let is_last = match leader {
+        Some(leader) => *leader == **survivor && !Quorum::new(running, dp.hosts.len()).holds(),
+        None => running == 0,
+    };
+    let is_stranded = is_last && !lost.iter().any(|it| is_alone(&it));
     let broken = Broken { of: key, volume: dp.vol_id, lost, left };
-    match leads_alone || (cannot_elect && mutant!("the last replica is not tried")) {
+    match leads_alone || (is_stranded && mutant!("the last replica is not tried")) {
         true => Some(Step::Remove(broken)),
-        false => cannot_elect.then_some(Step::Isolate(broken)),
+        false => is_stranded.then_some(Step::Isolate(broken)),
     }
 }

@@ -76,7 +76,7 @@ async fn take_step(
     tracing::warn!(
         partition = dp.partition_id.0,
         from = broken.left[0],
-        "rebuilding a raft group that could not elect a leader; the other replicas stay as backups"
+        "rebuilding a raft group from its last running replica; the other replicas stay as backups"
     );
     take_off(master, &actor(Duty::Heal), broken, true).await
 }

@@ -38,14 +38,21 @@ pub(super) async fn probe(master: &Master, term: Term, id: PartitionId) -> Progr
     let those =
         |is: &dyn Fn(&str) -> bool| Vec::from_iter(hosts.iter().filter(|it| is(it)).cloned());
     let has_restarted = |host: &str| Overdue::of(state).has_restarted(id, host);
+    let (fails, leader) = (probed.failure(key).is_some(), leader(&cluster, &**dp));
+    let has_hung = |host: &str| {
+        probed.failure(key).is_some_and(|it| it.commits_nothing)
+            && leader.as_deref() != Some(host)
+            && has_restarted(host)
+    };
     let is_to_ask = |host: &str| {
-        (probed.failure(key).is_some() && leader(&cluster, &**dp).is_none())
+        (fails && leader.is_none())
+            || has_hung(host)
             || probed.stuck(key, host).is_some_and(|it| !it.was_asked && has_restarted(host))
     };
     let probe = Probe {
         replicas: Replicas { master, id },
         term,
-        marked: those(&|host| probed.suspect(key, host).is_some_and(|it| it.has_markers)),
+        marked: those(&|host| !fails && probed.suspect(key, host).is_some_and(|it| it.has_markers)),
         to_ask: those(&is_to_ask),
         hosts: hosts.clone(),
         is_forbidden: state.volumes.get(&dp.vol_id).is_some_and(|it| it.forbidden),

@@ -38,7 +38,7 @@ pub(super) struct Probe<'a> {
     pub hosts: Vec<String>,
     /// These have not applied the markers of an earlier probe.
     pub marked: Vec<String>,
-    /// These are asked whether their raft has stopped, if they lag or no host leads. That starts an election.
+    /// These are asked whether their raft has stopped, if they lag or nothing is committed. That starts an election.
     pub to_ask: Vec<String>,
     /// The volume is forbidden on purpose.
     pub is_forbidden: bool,
@@ -77,7 +77,7 @@ impl Probe<'_> {
             Err(Some((host, CallError::Refused { message, .. }))) => {
                 self.after_refusal(host, &message, &before).await
             }
-            Err(Some((host, why))) => return failed(format!("{host}: {why}")),
+            Err(Some((host, why))) => Ok(self.after_silence(host, &why, &before)),
             Err(None) => Err(ApiError::internal("it has no raft leader")),
         };
         let mut outcome = outcome.unwrap_or_else(|why| failed(why.text().into()));
@@ -127,6 +127,16 @@ impl Probe<'_> {
             outcome.seen.failure = Some(format!("{host} still forbids reads and writes"));
         }
         Ok(outcome)
+    }
+
+    /// A node responds to heartbeats even for a raft that has stopped or forked. So a leader stays in office without
+    /// any follower, and its overwrites hang.
+    fn after_silence(&self, leader: &str, why: &CallError, before: &Applied<'_>) -> Outcome {
+        let mut outcome = failed(format!("{leader}: {why}"));
+        let followers = self.to_ask.iter().filter(|it| *it != leader);
+        let followers = followers.filter(|it| before.contains_key(it.as_str()));
+        outcome.seen.hosts.extend(followers.map(|it| (it.clone(), Response::Lags(Sign::Behind))));
+        outcome
     }
 
     async fn in_time<T>(&self, call: impl Future<Output = T>) -> Option<T> {

@@ -41,6 +41,14 @@ impl Desk {
                 [host] if self.data_hosts(*id).len() > 2 && self.stream.chance(500) => {
                     self.fleet().leave_ahead(host, *id)
                 }
+                [voter, other] if self.stream.chance(600) => {
+                    self.fleet().keep_leader(*id);
+                    self.fleet().set_hole(voter, *id, true);
+                    match self.stream.chance(500) {
+                        true => self.fleet().leave_ahead(other, *id),
+                        false => self.fleet().set_hole(other, *id, true),
+                    }
+                }
                 _ => hosts.iter().for_each(|host| self.fleet().set_hole(host, *id, true)),
             }
         }

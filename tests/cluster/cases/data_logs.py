@@ -1,0 +1,82 @@
+"""Data nodes return with older raft logs, as after a power cut. The replica that is left leads."""
+
+import shutil
+import struct
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from ..run import Run
+from ..verdict import require, say, wait_for
+from ..volume import Volume
+from .autopilot import duty_on
+
+# The file META of a raft log: term, commit index and vote, then index and term of the truncation.
+RAFT_META = struct.Struct(">5Q")
+APPLIED_STORED_EVERY_S = 10
+
+
+@dataclass(frozen=True)
+class Saved:
+    """A raft log as it once was."""
+
+    log: Path
+    copy: Path
+
+    @classmethod
+    def of(cls, volume: Volume, host: str) -> "Saved":
+        log = volume.replica(host) / f"wal_{volume.partition}"
+        return cls(log, shutil.copytree(log, volume.cluster.directory(host) / log.name))
+
+    def restore(self) -> None:
+        shutil.rmtree(self.log)
+        self.copy.rename(self.log)
+
+    def restore_with_hole(self, truncated: int, term: int) -> None:
+        self.restore()
+        meta = RAFT_META.pack(term, truncated, 0, truncated, term)
+        (self.log / "META").write_bytes(meta)
+
+
+def _overwrite(volume: Volume) -> None:
+    with volume.workload.running(appends=False):
+        time.sleep(3)
+    time.sleep(1)
+
+
+def _strand(run: Run, volume: Volume, has_fork: bool) -> None:
+    cluster = run.cluster
+    if "v3.6.0" in cluster.masters.get("/health", format="json")["NodeVersions"]:
+        say("left out: a v3.6.0 node exits at a hole")
+        return
+    survivor, voter, late = hosts = volume.hosts()
+    holes = [Saved.of(volume, it) for it in ([voter] if has_fork else [voter, late])]
+    _overwrite(volume)
+    status, own = volume.raft_status(survivor), Saved.of(volume, survivor)
+    if has_fork:
+        _overwrite(volume)
+    time.sleep(APPLIED_STORED_EVERY_S)
+    for host in hosts:
+        cluster.kill(host)
+    own.restore()
+    for log in holes:
+        log.restore_with_hole(status["Commit"] - 5, status["Term"])
+    cluster.start(survivor)
+    cluster.start(voter)
+    wait_for("the survivor's election", lambda: volume.leads(survivor), 60)
+    cluster.start(late)
+    with duty_on(cluster, "heal"):
+        wait_for("the others to leave", lambda: volume.hosts() == [survivor], 300)
+        since = time.monotonic()
+        _overwrite(volume)
+        require(volume.workload.first_acknowledged_after(since), "no overwrite succeeds")
+        wrong = volume.workload.wrong_blocks(everything=True)
+        require(not wrong, f"{len(wrong)} blocks are wrong")
+
+
+def holes(run: Run, volume: Volume) -> None:
+    _strand(run, volume, has_fork=False)
+
+
+def fork(run: Run, volume: Volume) -> None:
+    _strand(run, volume, has_fork=True)
