@@ -3,6 +3,7 @@
 import http.client
 import json
 import urllib.parse
+from collections.abc import Callable
 from typing import Any
 
 from .verdict import Unavailable
@@ -28,6 +29,10 @@ def get(address: str, path: str, timeout_s: float = 30, **params: object) -> Jso
     except (ValueError, KeyError, TypeError):
         pass
     raise Unavailable(f"{address}{path}: {body[:300].decode(errors='replace')}")
+
+
+def has_nodes_of(release: str, ask_masters: Callable[..., Json]) -> bool:
+    return release in ask_masters("/health", format="json")["NodeVersions"]
 
 
 class Masters:

@@ -6,6 +6,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from ..api import has_nodes_of
 from ..run import Run
 from ..verdict import require, say, wait_for
 from ..volume import Volume
@@ -46,7 +47,7 @@ def _overwrite(volume: Volume) -> None:
 
 def _strand(run: Run, volume: Volume, has_fork: bool) -> None:
     cluster = run.cluster
-    if "v3.6.0" in cluster.masters.get("/health", format="json")["NodeVersions"]:
+    if has_nodes_of("v3.6.0", cluster.masters.get):
         say("left out: a v3.6.0 node exits at a hole")
         return
     survivor, voter, late = hosts = volume.hosts()

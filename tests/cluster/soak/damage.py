@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 
+from ..api import has_nodes_of
 from ..verdict import say
 from .aftermath import Aftermath
 from .archive import GROUPS, PAGES_PER_CRC, Archive
@@ -86,7 +87,7 @@ class Damage:
         time.sleep(30)  # Until `ok-to-stop` knows of the restarts, and the logs are replayed.
         is_lost = until(pages.wrong_hosts, 10)
         # A node of v3.6.0 replays its log from the last truncation, so it hardly ever keeps a loss.
-        replays = "v3.6.0" in self.lab.get("/health", format="json")["NodeVersions"]
+        replays = has_nodes_of("v3.6.0", self.lab.get)
         count("events", JOINT_LOSS if is_lost or replays else "replayed power loss")
         return Aftermath(self.faults, pages, dice, needs_scrub=False)
 
