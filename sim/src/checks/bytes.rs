@@ -39,8 +39,8 @@ struct Removal {
     left_first: bool,
     /// It has been the only replica.
     was_alone: bool,
-    /// The pages that it alone had when it left, where the master had reason to doubt the others.
-    doubted: BTreeSet<Page>,
+    /// When it left, the master had reason to doubt the others.
+    had_doubts: bool,
 }
 
 #[derive(Default)]
@@ -76,9 +76,14 @@ fn was_visible(cause: Option<Cause>, [wrong, right]: [&Holding; 2], began: i64, 
         (_, Some(_)) => false,
         _ if wrong.unreachable_since.is_some() => false,
         (Some(Cause::Silent(at) | Cause::Bypassed(at)), _) => at < began,
-        (Some(Cause::Power(at)), _) => at < began || at + REPORTED_WITHIN < now,
+        (Some(Cause::Power(at)), _) => is_reported(at, began, now),
         (Some(Cause::Inherited | Cause::LostReplay) | None, _) => true,
     }
+}
+
+/// Whether an attempt can know of a restart.
+fn is_reported(at: i64, began: i64, now: i64) -> bool {
+    at < began || at + REPORTED_WITHIN < now
 }
 
 /// Its node has only just started, so it is still down for the master.
@@ -96,11 +101,20 @@ fn hosts<'a>(state: &State, id: PartitionId, all: &'a Holdings) -> Vec<&'a Holdi
 }
 
 /// These replicas lack the page for one reason, which shows in their starts or in the moves that made them.
-fn share_loss(replicas: &[&Holding], page: Page, began: i64) -> bool {
+fn share_loss(replicas: &[&Holding], page: Page, began: i64, now: i64) -> bool {
     let causes = || replicas.iter().map(|it| it.wrong[&page]);
     let mut originals = causes().filter(|it| *it != Some(Cause::Inherited));
     let have_one_source = replicas.len() > 1 && originals.clone().count() <= 1;
-    have_one_source || originals.all(|it| matches!(it, Some(Cause::Power(at)) if at < began))
+    have_one_source
+        || originals.all(|it| matches!(it, Some(Cause::Power(at)) if is_reported(at, began, now)))
+}
+
+/// Their nodes have started together after `since`, and have reported that.
+fn have_restarted(replicas: &[&Holding], since: i64, now: i64) -> bool {
+    let starts = || replicas.iter().map(|it| it.started);
+    starts().min().zip(starts().max()).is_some_and(|(first, last)| {
+        since < first && last < first + NOTICED_WITHIN && last + REPORTED_WITHIN < now
+    })
 }
 
 impl Bytes {
@@ -142,7 +156,7 @@ impl Bytes {
                 let (mut removal, all) = (self.removal(last, *id, from, mv), fleet.holdings(id.0));
                 let staying = hosts(state, *id, &all);
                 removal.check(&all, &staying, self.found.get(id).map_or(&[], Vec::as_slice))?;
-                removal.note_doubts(&all, &staying, findings(last, *id));
+                removal.had_doubts = removal.has_doubts(&all, &staying, findings(last, *id));
                 self.undoable.push(removal);
             }
         }
@@ -181,7 +195,7 @@ impl Bytes {
             frees_space: mv.is_some_and(|it| it.duty == Some(Duty::Space)),
             left_first: mv.is_some_and(|it| it.task == Task::Replace),
             was_alone: self.were_alone.contains(&(id, from.clone())),
-            doubted: BTreeSet::new(),
+            had_doubts: false,
             from,
         }
     }
@@ -269,13 +283,21 @@ impl Removal {
         }
     }
 
-    fn note_doubts(&mut self, all: &Holdings, staying: &[&Holding], findings: &[Finding]) {
-        let Some(old) = all.by_node.get(&self.from) else { return };
-        self.doubted = only_on(old, staying);
-        self.doubted.retain(|page| {
-            share_loss(staying, *page, self.began)
-                || findings.iter().any(|it| it.extent == page.0 && !it.certain)
+    /// The backup then has to stay for all pages, also for those that the others lose later.
+    fn has_doubts(&self, all: &Holdings, staying: &[&Holding], findings: &[Finding]) -> bool {
+        let Some(old) = all.by_node.get(&self.from) else { return false };
+        let uncertain = || findings.iter().filter(|it| !it.certain);
+        let is_doubted = |page: Page| {
+            share_loss(staying, page, self.began, all.now)
+                || uncertain().any(|it| it.extent == page.0)
+        };
+        let heir = self.heir.as_ref().and_then(|it| all.by_node.get(it));
+        let is_older = |it: &&Holding| heir.is_none_or(|heir| !std::ptr::eq(heir, *it));
+        let older = Vec::from_iter(staying.iter().copied().filter(is_older));
+        let leaves_unread_in_doubt = old.unreachable_since.is_some_and(|since| {
+            uncertain().next().is_some() || have_restarted(&older, since, all.now)
         });
+        leaves_unread_in_doubt || only_on(old, staying).into_iter().any(is_doubted)
     }
 
     fn check_deletion(&self, all: &Holdings, staying: &[&Holding]) -> Result<(), Violation> {
@@ -301,7 +323,7 @@ impl Removal {
             // A later copy of the heir does not tell when that was damaged.
             let is_heir_wrong = heir.is_some_and(|it| it.wrong.contains_key(&page) && visible(&it));
             let is_needed = (self.is_forced || is_heir_wrong) && staying.iter().all(visible);
-            Exemption::NoEvidence.excuses(verdict, !is_needed && !self.doubted.contains(&page))?;
+            Exemption::NoEvidence.excuses(verdict, !is_needed && !self.had_doubts)?;
         }
         Ok(())
     }
@@ -319,9 +341,8 @@ fn only_on(old: &Holding, others: &[&Holding]) -> BTreeSet<Page> {
 mod tests {
     use super::*;
 
-    fn verdict(new: Holding, is_forced: bool) -> Option<&'static str> {
-        let by_node = [("old".into(), Holding::default()), ("new".into(), new.clone())].into();
-        let removal = Removal {
+    fn removal(is_forced: bool) -> Removal {
+        Removal {
             id: PartitionId(1),
             from: "old".into(),
             heir: Some("new".into()),
@@ -330,9 +351,28 @@ mod tests {
             frees_space: false,
             left_first: false,
             was_alone: false,
-            doubted: BTreeSet::new(),
+            had_doubts: false,
+        }
+    }
+
+    fn verdict(new: Holding, is_forced: bool) -> Option<&'static str> {
+        let by_node = [("old".into(), Holding::default()), ("new".into(), new.clone())].into();
+        let verdict = removal(is_forced).check(&Holdings { now: 9, by_node }, &[&new], &[]);
+        verdict.err().map(|it| it.invariant)
+    }
+
+    #[test]
+    fn replicas_are_in_doubt_if_they_have_restarted_together_beside_an_absent_one() {
+        let has_doubts = |starts: [i64; 2]| {
+            let old = Holding { unreachable_since: Some(10 * SECOND), ..Holding::default() };
+            let [a, b] = starts.map(|it| Holding { started: it * SECOND, ..Holding::default() });
+            let all = Holdings { now: 200 * SECOND, by_node: [("old".into(), old)].into() };
+            removal(false).has_doubts(&all, &[&a, &b], &[])
         };
-        removal.check(&Holdings { now: 9, by_node }, &[&new], &[]).err().map(|it| it.invariant)
+        assert!(has_doubts([20, 22]));
+        assert!(!has_doubts([2, 4]), "they have been compared since");
+        assert!(!has_doubts([20, 90]), "one has been up meanwhile");
+        assert!(!has_doubts([190, 190]), "that has not been reported");
     }
 
     #[test]
