@@ -108,8 +108,7 @@ fn compare(one: &[Sample], other: &[Sample]) -> Option<Sides> {
     let backward = Vec::from_iter(backward.map(reversed));
     let all = || forward.iter().chain(&backward);
     let exact = Vec::from_iter(all().filter(|it| it.is_exact).map(|it| it.sides));
-    let (count, loose) =
-        (forward.len().max(backward.len()), Vec::from_iter(all().map(|it| it.sides)));
+    let count = forward.len().max(backward.len());
     if exact.contains(&EQUAL) {
         return Some(EQUAL);
     } else if count < SAMPLES_APART {
@@ -117,9 +116,10 @@ fn compare(one: &[Sample], other: &[Sample]) -> Option<Sides> {
     } else if exact.len() >= SAMPLES_APART {
         return Some(steady(&exact));
     }
+    let loose = steady(&Vec::from_iter(all().map(|it| it.sides)));
     // More looks may confirm what the exact samples suggest.
-    let is_open = steady(&loose) == EQUAL && steady(&exact) != EQUAL && count < 2 * SAMPLES_APART;
-    (!is_open).then(|| steady(&loose))
+    let is_open = loose == EQUAL && steady(&exact) != EQUAL && count < 2 * SAMPLES_APART;
+    (!is_open).then_some(loose)
 }
 
 /// The sides that all samples have.
