@@ -41,6 +41,7 @@ const ELECTED_WITHIN: Duration = Duration::from_secs(1);
 const ENTRIES_RETAINED: u64 = 40_000;
 
 /// The last snapshot of a partition that was ahead of its replica's log.
+#[derive(Clone, Copy)]
 pub(super) struct Snapshot {
     index: u64,
     /// How far the log has to be filled. `None`: no leader has been seen since.
@@ -228,11 +229,14 @@ impl Probe<'_> {
         }
     }
 
-    /// Fills the log beyond the known snapshots. If that takes longer, the partition is due again.
+    /// Fills the log to its goal. If that takes longer, the partition is due again.
+    /// Returns whether the log has passed the known snapshots, which is all that clients need.
     async fn pass_snapshot(&self, (leader, raft): (&String, &RaftStatus)) -> bool {
         let (master, id) = (self.master, self.mp.partition_id);
-        let goal = master.live().probes.snapshots.get(&id).and_then(|it| it.goal);
-        let Some(goal) = goal.filter(|_| !mutant!("a meta log stays behind its snapshot")) else {
+        let known = master.live().probes.snapshots.get(&id).copied();
+        let Some(Snapshot { index, goal: Some(goal) }) =
+            known.filter(|_| !mutant!("a meta log stays behind its snapshot"))
+        else {
             return true;
         };
         let until = master.env.now() + FILLS_FOR;
@@ -244,6 +248,6 @@ impl Probe<'_> {
         if filled.is_ok() && now >= until {
             master.live().probes.queue.add(self.mp.key(), now.0);
         }
-        filled.is_ok() && now < until
+        filled.is_ok() && (now < until || raft.index > index)
     }
 }
