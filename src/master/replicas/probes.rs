@@ -87,7 +87,6 @@ pub(crate) async fn round(master: &Master, term: Term) {
         let Live { probes, reports, .. } = &mut *master.live();
         probes.causes = causes;
         probes.unprobed.extend(started.iter().filter(|it| it.1).map(|it| it.0));
-        let due = due.into_iter().map(|id| (PartitionKind::Data, id));
         for key in started.into_iter().map(|it| it.0).chain(due) {
             probes.queue.add(key, moment.now);
         }

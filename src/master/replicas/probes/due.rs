@@ -36,14 +36,15 @@ pub(super) struct Causes {
 }
 
 impl Causes {
-    /// The data partitions that have become due. To be called once a second.
+    /// The partitions that have become due. To be called once a second.
     pub fn follow(
         &mut self,
         cluster: &Cluster<'_>,
         state: &Arc<State>,
         term: Term,
-    ) -> Vec<PartitionId> {
+    ) -> Vec<PartitionKey> {
         let overdue = Overdue::of(state);
+        let gone = Vec::from_iter(self.state.iter().flat_map(|before| deleted(before, state)));
         let mut due = Vec::from_iter(overdue.restarted_after(state, self.last_restart));
         self.last_restart = overdue.last_restart();
         if let Some(before) = self.state.replace(state.clone()) {
@@ -57,7 +58,7 @@ impl Causes {
         if !cluster.reports.presumes(cluster.now) {
             due.extend(self.rotate(cluster, term));
         }
-        due
+        due.into_iter().map(|id| (PartitionKind::Data, id)).chain(gone).collect()
     }
 
     /// The partitions of the nodes that have just started, and whether most of their hosts have been down. A restart
@@ -117,9 +118,23 @@ fn start_of(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> Option<i6
     }
 }
 
+/// The last probe of a partition drops what the others have kept about it.
+fn deleted<'a>(before: &'a State, now: &'a State) -> impl Iterator<Item = PartitionKey> + 'a {
+    let data = removed(&before.data_partitions, &now.data_partitions);
+    let meta = removed(&before.meta_partitions, &now.meta_partitions);
+    data.map(|id| (PartitionKind::Data, id)).chain(meta.map(|id| (PartitionKind::Meta, id)))
+}
+
 fn moved<'a>(before: &'a State, now: &'a State) -> impl Iterator<Item = PartitionId> + 'a {
-    before.moves.diff(&now.moves).filter_map(|it| match it {
-        DiffItem::Remove((PartitionKind::Data, id), _) => Some(*id),
+    removed(&before.moves, &now.moves).filter(|it| it.0 == PartitionKind::Data).map(|it| it.1)
+}
+
+fn removed<'a, K: Ord + Copy, V: PartialEq>(
+    before: &'a imbl::OrdMap<K, V>,
+    now: &'a imbl::OrdMap<K, V>,
+) -> impl Iterator<Item = K> + 'a {
+    before.diff(now).filter_map(|it| match it {
+        DiffItem::Remove(key, _) => Some(*key),
         _ => None,
     })
 }
