@@ -43,8 +43,8 @@ pub(super) fn failed_at(mv: &Move) -> Option<i64> {
     }
 }
 
-/// The pause before the next attempt of a data move whose old replica has left, seconds. It grows, because some causes
-/// last. After a power cut, a copy can replay old overwrites without the later ones, until nodes truncate the log.
+/// The pause before the next attempt of a data move whose old replica has left or died, seconds. It grows, because some
+/// causes last. After a power cut, a copy can replay old overwrites without the later ones, until nodes truncate the log.
 pub(super) fn pause_while_lacking(mv: &Move) -> i64 {
     let times = i64::from(mv.failures.saturating_sub(2).clamp(1, 4));
     times * RETRY_LACKING_AFTER.as_secs().cast_signed()

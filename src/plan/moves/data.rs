@@ -153,7 +153,11 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     if begin > 0 && mv.duty.is_none() {
         return wait_until(Reason::SortedByWeight, in_secs(begin));
     }
-    let between = if from_is_gone {
+    // The next attempt takes a dead replica out first, so it does not fail as the last one did.
+    let has_died = mv.task == Task::Relay
+        && !dp.has_special_replica_num()
+        && life(cluster, dp, &mv.from) == Life::Dead;
+    let between = if from_is_gone || has_died {
         attempts::pause_while_lacking(mv)
     } else if mv.error == APPENDS_CONTINUE && fence::must_leave_first(cluster, dp, mv) {
         BEGIN_AFTER_SECS

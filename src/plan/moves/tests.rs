@@ -622,6 +622,17 @@ fn a_host_that_dies_during_the_copy_gets_the_silent_member_dropped_by_force() {
 }
 
 #[test]
+fn a_move_whose_old_replica_dies_during_the_copy_is_retried_soon() {
+    let mut stage = Stage::moved_up_to(Phase::Repairing);
+    stage.lose(&[2], 24);
+    stage.well();
+    assert_step!(stage.well(), Next::Ask(Ask::Forget { .. }));
+    assert_eq!(stage.phase(), Some(Phase::Waiting));
+    stage.lose(&[2], 6);
+    assert_step!(stage.next(), Next::Wait(wait) if wait.why.contains("in 24 s"));
+}
+
+#[test]
 fn a_rollback_is_forced_only_while_most_old_hosts_are_live() {
     let mut stage = Stage::moved_up_to(Phase::Verifying);
     stage.hear();

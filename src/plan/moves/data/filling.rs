@@ -69,7 +69,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
         let lost = dp.hosts.iter().find(|host| *host != to && !from.contains(host));
         let lost = lost.map_or("a host", String::as_str);
         return give_up(format!(
-            "{lost} is down, and the raft group has no quorum with {to} as a member"
+            "the replica on {lost} is down, and the raft group has no quorum with {to} as a member"
         ));
     }
     // A v3.5.3 master may have stopped between adding the member and creating its replica.
