@@ -20,6 +20,21 @@ def _spoil(replica: Path, block: bytes) -> None:
     raise Failure(f"{replica} lacks the block")
 
 
+def _refuses_bytes_in_a_hole(run: Run, volume: Volume) -> bool:
+    cluster, sparse = run.cluster, volume.workload.mount / "sparse"
+    with sparse.open("wb") as file:
+        file.seek(BLOCK)
+        file.write(b"end")
+    saved = cluster.root / f"{volume.name}.sparse"
+    ctl(cluster, "files", "export", volume.name, "/sparse", str(saved))
+    keep = ["files", "keep", volume.name, "/sparse", str(saved / "1"), "--yes"]
+    ctl(cluster, *keep)
+    (saved / "1").write_bytes(b"x".ljust(BLOCK, b"\0") + b"end")
+    code, _ = cluster.ctl(*keep)
+    sparse.unlink()
+    return code == 2
+
+
 def export_and_keep(run: Run, volume: Volume) -> None:
     cluster, problems = run.cluster, Problems()
     path = next(it for it in sorted(volume.workload.mount.iterdir()) if it.is_file())
@@ -53,4 +68,5 @@ def export_and_keep(run: Run, volume: Volume) -> None:
         not volume.misread_blocks(volume.hosts(), set(volume.hosts())), "a read is wrong"
     )
     wait_for("a clean scrub", lambda: cluster.ctl(*scrub)[0] == 0, 180, 5)
+    problems.check(_refuses_bytes_in_a_hole(run, volume), "keep takes bytes in a hole")
     problems.conclude()

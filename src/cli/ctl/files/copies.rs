@@ -13,12 +13,13 @@ use cfs_master::plan::compare;
 use cfs_master::wire::extent_keys::{Extents, Key};
 use cfs_master::wire::reply::printable;
 use futures::future::join_all;
+use rangemap::RangeSet;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 const PAGE: u64 = compare::PAGE as u64;
-const PIECE_BYTES: u64 = 1 << 20;
+pub const PIECE_BYTES: u64 = 1 << 20;
 
 pub struct File {
     pub size: u64,
@@ -68,6 +69,13 @@ impl File {
             let starts = (0..key.size).step_by(PIECE_BYTES as usize);
             starts.map(|at| key.part(at..key.size.min(at + PIECE_BYTES)))
         })
+    }
+
+    /// The ranges of the file that no extent has.
+    pub fn holes(&self) -> Vec<Range<u64>> {
+        let keys = self.keys.iter().filter(|it| it.size > 0);
+        let written = RangeSet::from_iter(keys.map(|it| it.file_offset..it.file_offset + it.size));
+        written.gaps(&(0..self.size)).collect()
     }
 
     pub async fn read(&self, place: Key) -> Piece<'_> {

@@ -1,6 +1,6 @@
 //! `cfs-master ctl files export` and `keep`: for a file whose replicas differ.
 
-use super::copies::File;
+use super::copies::{File, PIECE_BYTES};
 use crate::cli::ctl::namespace::{Namespace, Pace};
 use crate::cli::ctl::output::note;
 use crate::cli::ctl::{Ctl, Outcome};
@@ -10,6 +10,7 @@ use cfs_master::wire::reply::printable;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use std::fs::{self, DirBuilder};
+use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt, FileExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -68,14 +69,38 @@ fn at(path: &Path) -> impl Fn(std::io::Error) -> String + '_ {
     move |why| format!("{}: {why}", path.display())
 }
 
-/// Version N has the bytes of the Nth host of each partition.
 async fn export(ctl: &Ctl, file: &File, name: &str, directory: &Path) -> Outcome {
     let mut change =
         ctl.preview(format!("Save the versions of {name} in {}.", directory.display()));
+    if directory.symlink_metadata().is_ok() {
+        return Err(format!("{} exists: name a new directory", directory.display()));
+    }
     if ctl.dry_run {
         return change.previewed();
     }
     DirBuilder::new().mode(0o700).create(directory).map_err(at(directory))?;
+    // A part of a version could be taken for a whole one.
+    let saved = save(file, directory).await.inspect_err(|_| drop(fs::remove_dir_all(directory)));
+    let Saved { paths, pages, is_complete } = saved?;
+    let result = format!("Replicas differ in {}. Saved: {}", count(pages, "page"), paths.join(" "));
+    change.data = json!({"Pages": pages, "Versions": paths});
+    change.ended(if is_complete {
+        Ok(result)
+    } else {
+        Err(result + ". Some replicas are left out")
+    })
+}
+
+struct Saved {
+    paths: Vec<String>,
+    /// Those in which the replicas differ.
+    pages: usize,
+    /// Every replica could be read.
+    is_complete: bool,
+}
+
+/// Version N has the bytes of the Nth host of each partition.
+async fn save(file: &File, directory: &Path) -> Result<Saved, String> {
     let mut versions = Vec::new();
     for number in 1..=file.most_replicas() {
         let path = directory.join(number.to_string());
@@ -111,14 +136,7 @@ async fn export(ctl: &Ctl, file: &File, name: &str, directory: &Path) -> Outcome
             kept.push((path.display().to_string(), choices));
         }
     }
-    let paths = Vec::from_iter(kept.into_iter().map(|it| it.0));
-    let result = format!("Replicas differ in {}. Saved: {}", count(pages, "page"), paths.join(" "));
-    change.data = json!({"Pages": pages, "Versions": paths});
-    change.ended(if is_complete {
-        Ok(result)
-    } else {
-        Err(result + ". Some replicas are left out")
-    })
+    Ok(Saved { paths: kept.into_iter().map(|it| it.0).collect(), pages, is_complete })
 }
 
 /// A page in which the replicas differ.
@@ -156,6 +174,11 @@ async fn choices(file: &File, path: &Path) -> Result<Option<Vec<Choice>>, String
     if version.metadata().map_err(at(path))?.len() != file.size {
         return Ok(None);
     }
+    for hole in file.holes() {
+        if !has_only_zeros(&version, hole).map_err(at(path))? {
+            return Ok(None);
+        }
+    }
     for place in file.places() {
         let (piece, mut wanted) = (file.read(place).await, vec![0; place.size as usize]);
         version.read_exact_at(&mut wanted, place.file_offset).map_err(at(path))?;
@@ -179,6 +202,18 @@ async fn choices(file: &File, path: &Path) -> Result<Option<Vec<Choice>>, String
         }
     }
     Ok(Some(all))
+}
+
+fn has_only_zeros(version: &fs::File, range: Range<u64>) -> std::io::Result<bool> {
+    let mut buffer = vec![0; PIECE_BYTES.min(range.end - range.start) as usize];
+    for start in range.clone().step_by(PIECE_BYTES as usize) {
+        let piece = &mut buffer[..PIECE_BYTES.min(range.end - start) as usize];
+        version.read_exact_at(piece, start)?;
+        if piece.iter().any(|it| *it != 0) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 async fn settle(file: &File, Choice { place, copies, kept }: &Choice) -> Result<(), String> {
