@@ -45,6 +45,12 @@ pub fn describe(work: &Work) -> String {
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
+/// What is worth a new line. The estimate, and a countdown in the note, change every second.
+fn advance(work: &Work) -> String {
+    let note = work.note.replace(|it: char| it.is_ascii_digit(), "");
+    describe(&Work { secs_left: None, note, ..work.clone() })
+}
+
 /// Polls until the end, also through a change of leader.
 pub async fn follow<T>(
     mut poll: impl AsyncFnMut() -> Result<Poll<T>, Failure>,
@@ -74,8 +80,7 @@ pub async fn follow<T>(
         ));
         bar.set_position((work.progress.unwrap_or_default() * BAR_STEPS) as u64);
         bar.set_message(describe(&work));
-        // The estimate changes every second, which alone is worth no line.
-        let advance = describe(&Work { secs_left: None, ..work.clone() });
+        let advance = advance(&work);
         if bar.is_hidden() && advance != shown {
             note(&describe(&work));
             shown = advance;
