@@ -242,6 +242,41 @@ fn appends_that_no_first_host_can_forward_are_reported() {
 }
 
 #[test]
+fn one_failing_partition_leads_to_the_others_of_its_hosts() {
+    let options = Options { data_nodes: 3, meta_nodes: 3, ..Options::calm() };
+    with_options(options, AGED, |it| async move {
+        let failing = async || {
+            let health = it.ask("/health").await;
+            let mut problems = health["Problems"].as_array().into_iter().flatten();
+            problems.find(|it| it["Code"] == "PARTITION_NO_WRITES").map(|it| it["Count"].clone())
+        };
+        let hosts = it.hosts().await;
+        hosts.iter().for_each(|host| it.cluster.fleet().block_forwarding(host, true));
+        for _ in 0..120 {
+            if failing().await.is_none() {
+                it.pass(5).await;
+            }
+        }
+        it.pass(30).await;
+        assert_eq!(failing().await, Some(led(&it.cluster).await.1.data_partitions.len().into()));
+    });
+}
+
+#[test]
+fn a_fault_after_a_cold_start_is_no_part_of_it() {
+    let options = Options { data_nodes: 3, meta_nodes: 3, ..Options::calm() };
+    with_options(options, AGED, |it| async move {
+        let hosts = cut(&it).await;
+        hosts.iter().for_each(|host| it.start(host));
+        it.pass(90).await;
+        hosts.iter().for_each(|host| it.cluster.fleet().block_forwarding(host, true));
+        it.pass(150).await;
+        let codes = codes(&it).await;
+        assert!(codes.contains("PARTITION_NO_WRITES") && !codes.contains("STARTING"), "{codes}");
+    });
+}
+
+#[test]
 fn the_incident_names_the_step_for_a_node_that_exits_at_a_hole() {
     on_partition(AGED, |it| async move {
         let hosts = cut_with_holes(&it, 1).await;

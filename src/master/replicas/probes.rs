@@ -38,6 +38,8 @@ const AT_A_TIME: usize = 256;
 const BEFORE_STOP_MAX: Duration = Duration::from_secs(8);
 /// The probes for one verdict also serve those that follow within this time.
 const BEFORE_STOP_VALID: Duration = Duration::from_secs(5);
+/// Failing partitions make the others of a node due no more often.
+const SEARCHED_AT_MOST_EVERY: Duration = Duration::from_secs(60);
 /// For each response of a node.
 const RESPONDS_WITHIN: Duration = Duration::from_secs(5);
 /// Between two looks at the replicas. It doubles.
@@ -57,12 +59,25 @@ pub(crate) struct Probes {
     followed: BTreeMap<String, Duration>,
     /// When the partitions of each node were last probed for a stop.
     for_stops: BTreeMap<String, Duration>,
+    /// When they last became due because one of them failed.
+    searched: BTreeMap<String, Duration>,
 }
 
 impl Probes {
     pub(crate) fn want(&mut self, key: PartitionKey, now: Duration) {
         if !self.queue.has(key) {
             self.queue.add(key, now);
+        }
+    }
+
+    /// Writes may fail because of a host, and the rotation would take minutes to find its other partitions.
+    fn search_hosts(&mut self, cluster: &Cluster<'_>, partition: &impl Partition) {
+        self.searched.retain(|_, at| cluster.now < *at + SEARCHED_AT_MOST_EVERY);
+        for host in partition.hosts().iter() {
+            if !self.searched.contains_key(host) {
+                self.searched.insert(host.clone(), cluster.now);
+                at_ease_on(cluster, host).for_each(|key| self.want(key, cluster.now));
+            }
         }
     }
 
@@ -239,7 +254,11 @@ fn note(master: &Master, partition: &impl Partition, volume: VolumeId, mut seen:
             PartitionKind::Meta => changed.note_meta_partition(volume, moment.now),
         }
     }
+    let was_failing = reports.probed.failure(key).is_some();
     reports.probed.note(&moment.state, key, seen, moment.now);
+    if !was_failing && reports.probed.failure(key).is_some() {
+        probes.search_hosts(&moment.view(reports), partition);
+    }
     let is_down = |host: &&String| reports.liveness(kind, host, moment.now) == Liveness::Inactive;
     let up = partition.hosts().len() - partition.hosts().iter().filter(is_down).count();
     if !quorum(partition, up).holds() {

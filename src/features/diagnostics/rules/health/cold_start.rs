@@ -35,10 +35,12 @@ pub(super) fn explain(cluster: &Cluster<'_>, all: &mut Vec<Symptom>) {
         "REPLICA_LOST" => cluster.reports.age(cluster.now) < NODE_LOADS_WITHIN,
         _ => false,
     };
-    // Waiting does not help a replica that is stuck.
+    // Waiting does not help a replica that is stuck, or a partition that has worked since the start.
     let has_ended = || {
-        let is_up = |(kind, addr, _)| cluster.reports.liveness(kind, addr, cluster.now).is_active();
-        cluster.reports.probed.all_stuck().next().is_some() && cluster.nodes().all(is_up)
+        let (reports, probed) = (cluster.reports, &cluster.reports.probed);
+        let is_up = |(kind, addr, _)| reports.liveness(kind, addr, cluster.now).is_active();
+        let fails_anew = reports.unprobed == 0 && probed.all_failing().next().is_some();
+        (fails_anew || probed.all_stuck().next().is_some()) && cluster.nodes().all(is_up)
     };
     if !is_starting(cluster)
         || has_ended()
