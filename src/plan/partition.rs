@@ -400,7 +400,7 @@ pub struct Troubled {
     pub trouble: Trouble,
     /// Replicas that do not live.
     pub lacks: usize,
-    /// When the first of these was last heard.
+    /// When the first of these was last heard. Those that are still reported do not tell when they failed.
     pub since: Option<Duration>,
 }
 
@@ -517,7 +517,9 @@ impl Findings {
         if let Some(trouble) = trouble {
             let reported = partition.reported(reports).map_or(&[][..], |it| &it.replicas);
             let dead = reported.iter().zip(&seen.replicas).filter(|(_, it)| it.life == Life::Dead);
-            let since = dead.map(|(replica, _)| replica.heard_at()).min();
+            let silent =
+                dead.filter(|it| !is_reported(&moment.view(reports), partition, &it.1.addr));
+            let since = silent.map(|(replica, _)| replica.heard_at()).min();
             let lacks = wanted.saturating_sub(copies);
             self.troubled.push(Troubled { id, trouble, lacks, since });
             let is_live = |host: &&String| {

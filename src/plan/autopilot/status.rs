@@ -103,7 +103,7 @@ impl Obstacle {
                 "a replica is unhealthy, missing or surplus, or a failed operation has not been reset"
             }
             Self::MayReturn => {
-                "waiting for the replica to return; a node that has just started gets 10 minutes to load it"
+                "the autopilot's wait has not passed, in which the replica may return or be added; a node that has just started gets 10 minutes to load it"
             }
             Self::BackingOff => {
                 "waiting after the previous move, or for a scrub after a node's restart"

@@ -133,8 +133,8 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     let loading = restarting
         .iter()
         .filter(|node| !failed.contains_key(node) && !stops::has_loaded(&cluster, node.0, &node.1));
-    let loading =
-        loading.map(|(_, addr)| format!("{addr}: it is down, or still loading its partitions"));
+    let loading = loading
+        .map(|(_, addr)| format!("{addr}: it is down, or some of its replicas do not work yet"));
     let silent = failed.iter().map(|((_, addr), why)| format!("{addr}: {}", printable(why)));
     let refreshing = takers.iter().filter(|it| it.awaits_clients(&cluster, &stopping)).map(|it| {
         format!("volume {}: clients have yet to refresh their partitions", it.volume.name)

@@ -352,8 +352,13 @@ impl Triage<'_> {
             };
         }
         let nodes = nodes.iter().map(|it| it.to_string()).collect();
+        // An idle replica on a broken disk is reported as healthy until it is used.
+        let at_best = match blocked.contains_key(&Obstacle::NoQuorum) {
+            true => "writes stall in the partitions that are blocked without a quorum",
+            false => "clients keep working",
+        };
         Incident {
-            effect: self.effect(loss, "clients keep working"),
+            effect: self.effect(loss, at_best),
             next: next.join(". "),
             action: action.0.into(),
             command: action.1,
