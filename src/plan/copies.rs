@@ -126,14 +126,16 @@ pub fn is_withheld(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> boo
         life(cluster, dp, host) != Life::Dead || mutant!("the only live replica is hidden")
     };
     // Each uncertain version on it has to be on the other replica too, unless it is the suspected one.
+    // A stale replica lacks later overwrites, whichever version is right.
     let agrees = |host: &String| {
         findings(state, dp)
             .filter(|it| !it.certain && !it.suspects.iter().any(|node| node == addr))
             .all(|it| !it.nodes.iter().any(|node| node == host || node == addr))
     };
+    let is_stale = dp.stale_hosts().iter().any(|it| it == addr);
     let is_shown = |host: &str| is_complete(state, key, host) && !is_hidden(state, dp, host);
     is_hidden(state, dp, addr)
-        && dp.hosts.iter().any(|host| is_shown(host) && is_up(host) && agrees(host))
+        && dp.hosts.iter().any(|host| is_shown(host) && is_up(host) && (is_stale || agrees(host)))
 }
 
 /// Appends and deletions would bypass a hidden replica.

@@ -384,6 +384,7 @@ impl State {
         for addr in &holders {
             self.run_timers(addr, pid);
             self.meet_hole(addr, pid);
+            self.end_fork(addr, pid);
         }
         for addr in &holders {
             if !self.follows(addr, pid) {
@@ -426,6 +427,25 @@ impl State {
             let exits = self.node(addr).filter(|it| it.upgraded.is_some());
             exits.inspect(|it| it.restarts.notify_waiters());
         }
+    }
+
+    /// Once the leader cuts its log, a replica with a forked one gets a snapshot.
+    fn end_fork(&mut self, addr: &str, pid: u64) -> Option<()> {
+        let (now, group) = (self.now, self.groups.get(&pid)?);
+        let node = self.nodes.iter().find(|it| it.view.addr == addr && it.is_reachable())?;
+        let part = node.view.parts.get(&pid).filter(|it| it.is_ahead && now >= group.next_cut)?;
+        let (last, skipped) = (group.last(), Vec::from_iter(node.replicas[&pid].pending(group)));
+        let members = part.peers.clone();
+        self.commits(Kind::Data, pid, &members).then_some(())?;
+        let (replica, part) = self.replica(addr, pid)?;
+        for (extent, page) in skipped {
+            let file = replica.extents.get_mut(&extent);
+            file.into_iter().for_each(|it| _ = it.harmed.insert(page, Cause::Power(now)));
+            replica.was_damaged = true;
+        }
+        (replica.passed, replica.received, replica.applied) = (last, last, last);
+        part.is_ahead = false;
+        Some(())
     }
 
     fn run_timers(&mut self, addr: &str, pid: u64) {

@@ -159,6 +159,38 @@ fn a_replica_that_returns_with_a_longer_log_soon_serves_no_reads() {
 }
 
 #[test]
+fn a_replica_that_rejoins_by_a_snapshot_is_shown_only_if_it_lacks_nothing() {
+    for overwrites in [0, 5] {
+        on_partition(AGED, move |it| async move {
+            it.stop_healing().await;
+            let (hosts, fleet) = (cut(&it).await, it.cluster.fleet());
+            let is_shown = async || {
+                let all = it.ask("/client/partitions?name=vol1").await;
+                let mut all = all["DataPartitions"].as_array().unwrap().iter();
+                let own = all.find(|dp| dp["PartitionID"] == it.id).unwrap();
+                own["Hosts"].as_array().unwrap().contains(&hosts[0].as_str().into())
+            };
+            fleet.leave_ahead(&hosts[0], it.id);
+            hosts.iter().rev().for_each(|host| it.start(host));
+            it.pass(120).await;
+            for draw in 0..overwrites {
+                assert!(fleet.write(it.env.wall().0, it.id, &hosts, Write::Overwrite, draw));
+            }
+            for round in 0..200 {
+                it.pass(5).await;
+                assert!(overwrites == 0 || !is_shown().await, "it serves old bytes");
+                if round == 170 {
+                    it.cluster.fail_over();
+                }
+            }
+            assert!(!codes(&it).await.contains("REPLICA_STUCK"), "it has not rejoined");
+            assert_eq!(fleet.serves_wrong_bytes(&hosts[0], it.id), overwrites > 0);
+            assert_eq!(is_shown().await, overwrites == 0);
+        });
+    }
+}
+
+#[test]
 fn a_failover_at_any_moment_does_not_end_a_rebuild() {
     for secs in (30..60).step_by(6) {
         on_partition(AGED, move |it| async move {

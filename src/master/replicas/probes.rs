@@ -102,6 +102,8 @@ pub(crate) async fn round(master: &Master, term: Term) {
         let Live { probes, reports, .. } = &mut *master.live();
         probes.causes = causes;
         probes.unprobed.extend(started.iter().filter(|it| it.1).map(|it| it.0));
+        let proven = probes.staleness.take_proven(&moment.state).into_iter();
+        let due = due.into_iter().chain(proven.map(|id| (PartitionKind::Data, id)));
         for key in started.into_iter().map(|it| it.0).chain(due) {
             probes.queue.add(key, moment.now);
         }

@@ -39,6 +39,7 @@ STORED = Layout("stored", 1, 2 * MIB)
 ALONE = Layout("alone", 1, 2 * MIB)
 HOLES = Layout("holes", 1, 16 * MIB)
 LATE = Layout("late", 1, 16 * MIB)
+REJOINED = Layout("rejoined", 1, 16 * MIB)
 LEADER = Layout("leader", 1, 16 * MIB)
 ROLLING = Layout("rolling", 1, 16 * MIB)
 SCRUB = Layout("scrub", 8, 8 * MIB)
@@ -97,6 +98,7 @@ CASES = [
     Case("meta-recover", "two meta nodes are lost", ALONE, meta_logs.recover, False),
     Case("data-holes", "both followers stop at a hole", HOLES, data_logs.holes, False),
     Case("data-fork", "one stops, and one has a longer log", LATE, data_logs.fork, False),
+    Case("data-rejoin", "a snapshot ends a fork", REJOINED, data_logs.rejoin, False),
     Case("heal", "a data and a meta node stay dead", PILOTED, autopilot.heal, False),
     Case("scrub-removed", "find and repair a removed extent", SCRUB, scrub.removed_file, False),
     Case("incidents", "lose a node, a disk and the quorum", SCRUB, incidents.failures, False),

@@ -8,13 +8,14 @@ from pathlib import Path
 
 from ..api import has_nodes_of
 from ..run import Run
-from ..verdict import require, say, wait_for
+from ..verdict import comes_true, require, say, wait_for
 from ..volume import Volume
 from .autopilot import duty_on
 
 # The file META of a raft log: term, commit index and vote, then index and term of the truncation.
 RAFT_META = struct.Struct(">5Q")
 APPLIED_STORED_EVERY_S = 10
+FIRST_TRUNCATION_S = 600
 
 
 @dataclass(frozen=True)
@@ -81,3 +82,34 @@ def holes(run: Run, volume: Volume) -> None:
 
 def fork(run: Run, volume: Volume) -> None:
     _strand(run, volume, has_fork=True)
+
+
+def rejoin(run: Run, volume: Volume) -> None:
+    cluster = run.cluster
+    *others, late = hosts = volume.hosts()
+
+    def is_shown() -> bool:
+        view = cluster.masters.get("/client/partitions", name=volume.name)["DataPartitions"]
+        return any(it["PartitionID"] == volume.partition and late in it["Hosts"] for it in view)
+
+    def has_rejoined() -> bool:
+        _overwrite(volume)
+        require(not is_shown(), "clients are told of the stuck replica")
+        return bool(volume.raft_status(late)["Commit"] > forked)
+
+    _overwrite(volume)
+    logs = [Saved.of(volume, it) for it in others]
+    _overwrite(volume)
+    forked = volume.raft_status(late)["Commit"]
+    for host in hosts:
+        cluster.kill(host)
+    for log, host in zip(logs, others, strict=True):
+        log.restore()
+        cluster.start(host)
+    wait_for("an election", lambda: any(map(volume.leads, others)), 60)
+    cluster.start(late)
+    wait_for("the late replica to be hidden", lambda: not is_shown(), 180)
+    wait_for("its snapshot", has_rejoined, FIRST_TRUNCATION_S + 180, 20)
+    require(not comes_true(is_shown, 120), "it is shown, and lacks overwrites")
+    wrong = volume.workload.wrong_blocks(everything=True)
+    require(not wrong, f"{len(wrong)} blocks are wrong")

@@ -9,11 +9,13 @@ use crate::master::Master;
 use crate::master::live::Live;
 use crate::model::{DataPartition, Stale};
 use crate::mutants::mutant;
+use crate::plan::copies::may_hold_only_version;
 use crate::plan::fence::is_needed_to_hide;
+use crate::plan::overdue::Overdue;
 use crate::plan::partition::Partition;
 use crate::plan::stuck::{Probed, Response};
 use crate::state::State;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 #[derive(Default)]
@@ -22,6 +24,8 @@ pub(super) struct Staleness {
     probed: BTreeMap<PartitionId, RangeInclusive<u64>>,
     /// The hosts to hide, until that is on record. `None`: no replica is stuck.
     changes: BTreeMap<PartitionId, Option<Vec<String>>>,
+    /// The partitions that hide a replica which is in step, because it [may have skipped](may_have_skipped) overwrites.
+    unproven: BTreeSet<PartitionId>,
 }
 
 /// What is known of a partition's log before a probe.
@@ -65,6 +69,20 @@ impl Staleness {
         lagging.map(|it| it.0.clone()).filter(has_missed).collect()
     }
 
+    /// The partitions whose next probe may show a replica again.
+    pub fn take_proven(&mut self, state: &State) -> Vec<PartitionId> {
+        if self.unproven.is_empty() {
+            return Vec::new();
+        }
+        let overdue = Overdue::of(state);
+        let is_proven = |id: &PartitionId| {
+            state.data_partitions.get(id).is_none_or(|dp| {
+                !dp.stale_hosts().iter().any(|host| may_have_skipped(state, &overdue, dp, host))
+            })
+        };
+        self.unproven.extract_if(.., is_proven).collect()
+    }
+
     /// No probe would show its replicas again.
     pub fn forget(&mut self, state: &State, id: PartitionId) {
         self.probed.remove(&id);
@@ -74,9 +92,23 @@ impl Staleness {
     }
 }
 
+/// A replica whose log has forked gets a snapshot without data, as soon as the leader truncates its own log. It is
+/// then in step, and lacks all overwrites since the fork. Only a scrub can tell that it has missed none.
+fn may_have_skipped(state: &State, overdue: &Overdue, dp: &DataPartition, host: &str) -> bool {
+    (overdue.were_others_down(dp, host, "") || may_hold_only_version(state, dp, host))
+        && !mutant!("a snapshot heals a forked log")
+}
+
 /// Takes in a probe that has found these hosts stale, and those in step.
 pub(super) fn note(master: &Master, dp: &DataPartition, stale: &[String], in_step: &[String]) {
+    let state = master.state();
+    let is_unproven = |host: &String| {
+        dp.stale_hosts().contains(host) && may_have_skipped(&state, &Overdue::of(&state), dp, host)
+    };
+    let (unproven, in_step): (Vec<String>, Vec<String>) =
+        in_step.iter().cloned().partition(is_unproven);
     let Live { probes, reports, .. } = &mut *master.live();
+    probes.staleness.unproven.extend(unproven.first().map(|_| dp.partition_id));
     for host in stale {
         reports.probed.suspect_mut(dp.key(), host).into_iter().for_each(|it| it.is_stale = true);
     }
