@@ -1,5 +1,6 @@
 //! After a power cut, and behind closed raft ports: overwrites are kept, and `health` says what probes find.
 
+use crate::stale::is_shown;
 use crate::support::led;
 use crate::support::partition::{AGED, OnPartition, TICK, on_partition, with_options};
 use cfs_master::ids::PartitionId;
@@ -164,12 +165,6 @@ fn a_replica_that_rejoins_by_a_snapshot_is_shown_only_if_it_lacks_nothing() {
         on_partition(AGED, move |it| async move {
             it.stop_healing().await;
             let (hosts, fleet) = (cut(&it).await, it.cluster.fleet());
-            let is_shown = async || {
-                let all = it.ask("/client/partitions?name=vol1").await;
-                let mut all = all["DataPartitions"].as_array().unwrap().iter();
-                let own = all.find(|dp| dp["PartitionID"] == it.id).unwrap();
-                own["Hosts"].as_array().unwrap().contains(&hosts[0].as_str().into())
-            };
             fleet.leave_ahead(&hosts[0], it.id);
             hosts.iter().rev().for_each(|host| it.start(host));
             it.pass(120).await;
@@ -178,14 +173,14 @@ fn a_replica_that_rejoins_by_a_snapshot_is_shown_only_if_it_lacks_nothing() {
             }
             for round in 0..200 {
                 it.pass(5).await;
-                assert!(overwrites == 0 || !is_shown().await, "it serves old bytes");
+                assert!(overwrites == 0 || !is_shown(&it, &hosts[0]).await, "it serves old bytes");
                 if round == 170 {
                     it.cluster.fail_over();
                 }
             }
             assert!(!codes(&it).await.contains("REPLICA_STUCK"), "it has not rejoined");
             assert_eq!(fleet.serves_wrong_bytes(&hosts[0], it.id), overwrites > 0);
-            assert_eq!(is_shown().await, overwrites == 0);
+            assert_eq!(is_shown(&it, &hosts[0]).await, overwrites == 0);
         });
     }
 }

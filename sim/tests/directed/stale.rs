@@ -16,7 +16,7 @@ async fn view(it: &OnPartition) -> Value {
     all.find(|dp| dp["PartitionID"] == it.id).unwrap().clone()
 }
 
-async fn is_shown(it: &OnPartition, host: &str) -> bool {
+pub(crate) async fn is_shown(it: &OnPartition, host: &str) -> bool {
     view(it).await["Hosts"].as_array().unwrap().contains(&host.into())
 }
 
