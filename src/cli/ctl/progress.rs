@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 const POLL_EVERY: Duration = Duration::from_secs(1);
 /// Masters that restart or elect a leader answer again within this time.
 pub const NO_ANSWER_FOR: Duration = Duration::from_secs(120);
+/// A note may hold a countdown, and then changes with each poll.
+const NOTE_EVERY: Duration = Duration::from_secs(15);
 const BAR_STEPS: f64 = 1_000.0;
 
 /// What one poll finds.
@@ -45,10 +47,29 @@ pub fn describe(work: &Work) -> String {
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
-/// What is worth a new line. The estimate, and a countdown in the note, change every second.
-fn advance(work: &Work) -> String {
-    let note = work.note.replace(|it: char| it.is_ascii_digit(), "");
-    describe(&Work { secs_left: None, note, ..work.clone() })
+/// What a pipe has been told.
+#[derive(Default)]
+struct Shown {
+    /// The state and the counts.
+    advance: String,
+    note: String,
+    /// When a line was last printed for its note alone.
+    noted: Option<Instant>,
+}
+
+impl Shown {
+    /// Whether `work` is worth a new line, which then counts as shown.
+    fn admits(&mut self, work: &Work, now: Instant) -> bool {
+        let advance = describe(&Work { secs_left: None, note: String::new(), ..work.clone() });
+        let has_advanced = advance != self.advance;
+        let is_note_due =
+            work.note != self.note && self.noted.is_none_or(|it| now >= it + NOTE_EVERY);
+        if has_advanced || is_note_due {
+            let noted = (!has_advanced).then_some(now);
+            *self = Self { advance, note: work.note.clone(), noted };
+        }
+        has_advanced || is_note_due
+    }
 }
 
 /// Polls until the end, also through a change of leader.
@@ -59,7 +80,8 @@ pub async fn follow<T>(
         ProgressStyle::with_template(template).expect("a valid template").progress_chars("=> ")
     };
     let bar = ProgressBar::new(BAR_STEPS as u64).with_finish(ProgressFinish::AndClear);
-    let (mut answered, mut shown) = (Instant::now(), String::new());
+    let mut answered = Instant::now();
+    let mut shown = Shown::default();
     loop {
         let polled = poll().await;
         if polled.is_ok() {
@@ -80,11 +102,48 @@ pub async fn follow<T>(
         ));
         bar.set_position((work.progress.unwrap_or_default() * BAR_STEPS) as u64);
         bar.set_message(describe(&work));
-        let advance = advance(&work);
-        if bar.is_hidden() && advance != shown {
+        if bar.is_hidden() && shown.admits(&work, Instant::now()) {
             note(&describe(&work));
-            shown = advance;
         }
         tokio::time::sleep(POLL_EVERY).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The seconds at which a line is printed, in a minute of polls.
+    fn printed(work: impl Fn(u64) -> Work) -> Vec<u64> {
+        let start = Instant::now();
+        let mut shown = Shown::default();
+        (0..60)
+            .filter(|&secs| shown.admits(&work(secs), start + Duration::from_secs(secs)))
+            .collect()
+    }
+
+    fn noting(note: String) -> Work {
+        Work { left: 1, note, ..Work::default() }
+    }
+
+    #[test]
+    fn a_countdown_does_not_flood_a_pipe() {
+        let countdown = |secs| noting(format!("retrying the move in {} s", 60 - secs));
+        assert_eq!(printed(countdown), [0, 1, 16, 31, 46]);
+    }
+
+    #[test]
+    fn a_note_that_differs_only_in_a_number_is_printed() {
+        assert_eq!(printed(|secs| noting(format!("move {} goes first", secs / 20))), [0, 20, 40]);
+    }
+
+    #[test]
+    fn an_advance_is_printed_at_once() {
+        let work = |secs| Work {
+            done: u64::from(secs >= 2),
+            progress: Some(0.0),
+            ..noting(format!("{}", secs.min(2)))
+        };
+        assert_eq!(printed(work), [0, 1, 2]);
     }
 }
