@@ -156,7 +156,7 @@ impl Bytes {
                 let (mut removal, all) = (self.removal(last, *id, from, mv), fleet.holdings(id.0));
                 let staying = hosts(state, *id, &all);
                 removal.check(&all, &staying, self.found.get(id).map_or(&[], Vec::as_slice))?;
-                removal.had_doubts = removal.has_doubts(&all, &staying, findings(last, *id));
+                removal.had_doubts = removal.has_doubts(&all, state, findings(last, *id));
                 self.undoable.push(removal);
             }
         }
@@ -284,16 +284,19 @@ impl Removal {
     }
 
     /// The backup then has to stay for all pages, also for those that the others lose later.
-    fn has_doubts(&self, all: &Holdings, staying: &[&Holding], findings: &[Finding]) -> bool {
+    fn has_doubts(&self, all: &Holdings, state: &State, findings: &[Finding]) -> bool {
         let Some(old) = all.by_node.get(&self.from) else { return false };
+        let staying = &hosts(state, self.id, all);
         let uncertain = || findings.iter().filter(|it| !it.certain);
         let is_doubted = |page: Page| {
             share_loss(staying, page, self.began, all.now)
                 || uncertain().any(|it| it.extent == page.0)
         };
-        let heir = self.heir.as_ref().and_then(|it| all.by_node.get(it));
-        let is_older = |it: &&Holding| heir.is_none_or(|heir| !std::ptr::eq(heir, *it));
-        let older = Vec::from_iter(staying.iter().copied().filter(is_older));
+        let older: Vec<_> = counted(state, (PartitionKind::Data, self.id))
+            .iter()
+            .filter(|host| self.heir.as_ref() != Some(*host))
+            .filter_map(|host| all.by_node.get(host))
+            .collect();
         let leaves_unread_in_doubt = old.unreachable_since.is_some_and(|since| {
             uncertain().next().is_some() || have_restarted(&older, since, all.now)
         });
