@@ -106,6 +106,7 @@ pub const OF_TESTS: &[Mutant] = &[
     Mutant { name: "a probe tries no append", caught_by: "power" },
     Mutant { name: "the last replica is not tried", caught_by: "power" },
     Mutant { name: "a snapshot heals a forked log", caught_by: "power" },
+    Mutant { name: "the copy of a stale replica is shown", caught_by: "power" },
     Mutant { name: "a stuck replica stays in service", caught_by: "stale" },
     Mutant { name: "doubt keeps a stale replica in service", caught_by: "stale" },
     Mutant { name: "no file uses differing bytes", caught_by: "stale" },

@@ -9,6 +9,7 @@ use crate::model::{
     DataPartition, Ending, Finding, FindingKind, InternedList, Move, PartitionKey, PartitionKind,
     PastMove, Phase, Task,
 };
+use crate::moves::gate::has_heir;
 use crate::moves::movable::left_at;
 use crate::moves::precedence::Displaced;
 use crate::mutants::mutant;
@@ -96,19 +97,50 @@ pub fn holds_only_right_version(state: &State, dp: &DataPartition, addr: &str) -
     findings(state, dp).any(|it| it.certain && names_all_others(state, dp, addr, it))
 }
 
-/// The replica probably has old bytes. That is enough to keep clients from it, which can be undone.
-fn is_suspected(state: &State, dp: &DataPartition, addr: &str) -> bool {
-    let suspects = findings(state, dp).flat_map(|it| &it.suspects);
-    dp.stale_hosts().iter().chain(suspects).any(|it| it == addr)
+/// The new replica of a move that takes over an uncertain version from a stale one.
+pub fn stale_heir<'a>(state: &'a State, dp: &DataPartition) -> Option<&'a str> {
+    let mv = state.moves.get(&(PartitionKind::Data, dp.partition_id))?;
+    let inherits = dp.stale_hosts().contains(&mv.from)
+        && has_heir(mv)
+        && may_hold_only_version(state, dp, &mv.from)
+        && !mutant!("the copy of a stale replica is shown");
+    inherits.then_some(&mv.to.addr)
 }
 
-/// Clients are not told of this condemned or suspected replica while a better one is up.
+/// The replica lacks overwrites that raft has given the others, or may.
+pub fn is_stale(state: &State, dp: &DataPartition, addr: &str) -> bool {
+    dp.stale.is_some()
+        && (dp.stale_hosts().iter().any(|it| it == addr) || stale_heir(state, dp) == Some(addr))
+}
+
+/// How likely a replica is to have old bytes. Hiding one can be undone, so it needs no proof.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Doubt {
+    None,
+    /// It may have lost overwrites in a restart.
+    Suspected,
+    Stale,
+}
+
+fn doubt(state: &State, dp: &DataPartition, addr: &str) -> Doubt {
+    if is_stale(state, dp, addr) {
+        Doubt::Stale
+    } else if findings(state, dp).flat_map(|it| &it.suspects).any(|it| it == addr) {
+        Doubt::Suspected
+    } else {
+        Doubt::None
+    }
+}
+
+/// Clients are not told of this condemned or doubted replica while a better one is up.
 pub fn is_hidden(state: &State, dp: &DataPartition, addr: &str) -> bool {
     let key = (PartitionKind::Data, dp.partition_id);
     let mut complete = dp.hosts.iter().filter(|host| is_complete(state, key, host));
-    let has_better = match is_condemned(state, key, addr) {
-        true => complete.next().is_some(),
-        false => is_suspected(state, dp, addr) && complete.any(|it| !is_suspected(state, dp, it)),
+    let has_better = if is_condemned(state, key, addr) {
+        complete.next().is_some()
+    } else {
+        let own = doubt(state, dp, addr);
+        own != Doubt::None && complete.any(|it| doubt(state, dp, it) < own)
     };
     has_better && !mutant!("clients read a condemned replica")
 }
@@ -132,7 +164,7 @@ pub fn is_withheld(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> boo
             .filter(|it| !it.certain && !it.suspects.iter().any(|node| node == addr))
             .all(|it| !it.nodes.iter().any(|node| node == host || node == addr))
     };
-    let is_stale = dp.stale_hosts().iter().any(|it| it == addr);
+    let is_stale = is_stale(state, dp, addr);
     let is_shown = |host: &str| is_complete(state, key, host) && !is_hidden(state, dp, host);
     is_hidden(state, dp, addr)
         && dp.hosts.iter().any(|host| is_shown(host) && is_up(host) && (is_stale || agrees(host)))

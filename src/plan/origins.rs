@@ -42,6 +42,8 @@ pub struct Origins {
     scrubbed: BTreeSet<String>,
     /// The hosts that were seen to restart since the last scrub.
     restarted: BTreeSet<String>,
+    /// The hosts that may lack overwrites, although they have not restarted.
+    stale: Vec<String>,
     /// A copy has not been compared with all other replicas.
     pub has_copy: bool,
     /// The restarts of several hosts since the last scrub. A later copy counts as one of those hosts: it may have
@@ -73,6 +75,7 @@ impl Origins {
                 .filter(|it| overdue.has_restarted(id, it))
                 .cloned()
                 .collect(),
+            stale: dp.stale_hosts().to_vec(),
             hosts: dp.peers.iter().map(|it| it.addr.clone()).collect(),
             knows_all_moves: state.past_moves.len() < limits::moves_remembered()
                 && !is_inherited(state, id),
@@ -96,7 +99,9 @@ impl Origins {
         let (kept, lost): (Vec<_>, Vec<_>) =
             groups.iter().partition(|it| it.iter().any(has_run_on));
         let [kept] = kept[..] else { return None };
-        let is_witness = |it: &String| has_run_on(it) && !self.may_be_uncompared_copy(it, groups);
+        let is_witness = |it: &String| {
+            has_run_on(it) && !self.stale.contains(it) && !self.may_be_uncompared_copy(it, groups)
+        };
         let has_witness = kept.iter().any(is_witness) && !self.has_unknown_past;
         (has_witness && !mutant!("doubt keeps a stale replica in service"))
             .then(|| lost.into_iter().flatten().cloned().collect())

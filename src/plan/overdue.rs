@@ -309,8 +309,10 @@ impl Overdue {
         Some(Due {
             cause: all.clone().map(|it| it.cause).max()?,
             restart: all.clone().map(|it| it.number).max()?,
-            // Equal CRCs can be stored beside stale bytes.
+            // Equal CRCs can be stored beside stale bytes. A stale replica can lack an overwrite in any
+            // extent, because an overwrite changes no listed time.
             deep: all.clone().any(|it| it.deep)
+                || !dp.stale_hosts().is_empty()
                 || undated().any(|it| it.suggests_power_loss() && it.count(dp) > 1),
             at_risk_since: restarts().filter_map(|it| it.at_risk_since).min(),
             reads_without_crc: self.has_copy(dp.partition_id) || undated().next().is_some(),
@@ -319,7 +321,7 @@ impl Overdue {
     }
 
     /// The restarts that no scrub of the partition has followed yet.
-    pub(crate) fn restarts(&self, id: PartitionId) -> impl Iterator<Item = &Restart> {
+    pub fn restarts(&self, id: PartitionId) -> impl Iterator<Item = &Restart> {
         let open = self.scrubs.iter().filter(move |it| it.partitions.contains(&id.0));
         open.flat_map(|it| &it.restarts)
     }
@@ -533,5 +535,19 @@ mod tests {
         };
         assert_eq!(of(&[10_000, 10_001, 10_002, 2_799, 2_800]), [0, 1, 2, 4]);
         assert_eq!(of(&[9_997, 9_998, 9_999, 10_000]), [1, 2, 3]);
+    }
+
+    #[test]
+    fn the_scrub_of_a_stale_replica_reads_old_extents_too() {
+        let (_, _, mut dp) = crate::world::World::with_data_partition(3);
+        let nodes = dp.hosts.iter().cloned().collect();
+        let restart =
+            Restart { nodes, is_observed: true, at_risk_since: Some(9), ..Restart::default() };
+        let mut overdue = Overdue::default();
+        overdue.add_restart(restart, dp.partition_id, 10);
+        assert!(!overdue.due(&dp).unwrap().deep);
+        let hosts = vec![dp.hosts[0].clone()];
+        dp.stale = Some(Box::new(crate::model::Stale { hosts, ..Default::default() }));
+        assert!(overdue.due(&dp).unwrap().deep);
     }
 }

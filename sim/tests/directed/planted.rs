@@ -74,6 +74,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("the last replica is not tried", "no_replica_leaves_if_every", "a replica has left"),
     ("a stop is approved without a probe", "a_stop_is_refused_just_after", "is approved"),
     ("a snapshot heals a forked log", "a_replica_that_rejoins", "serves old bytes"),
+    ("the copy of a stale replica is shown", "no_move_brings", "serves old bytes"),
     ("a stuck replica stays in service", "a_stuck_replica", "is shown"),
     ("doubt keeps a stale replica in service", "a_replica_that", "is shown"),
     ("no file uses differing bytes", "only_bytes", "a version is gone"),

@@ -159,28 +159,70 @@ fn a_replica_that_returns_with_a_longer_log_soon_serves_no_reads() {
     }
 }
 
+/// The first host comes back with a longer log than the others, or has kept it, and misses so many overwrites.
+/// Nothing heals it. Returns all hosts.
+async fn fork(it: &OnPartition, keeps_running: bool, overwrites: u64) -> Vec<String> {
+    it.stop_healing().await;
+    let fleet = it.cluster.fleet();
+    let hosts = if keeps_running {
+        let hosts = it.hosts().await;
+        overwrite(it).await;
+        it.pass(40).await;
+        hosts[1..].iter().for_each(|host| it.kill(host));
+        it.pass(30).await;
+        hosts
+    } else {
+        cut(it).await
+    };
+    fleet.leave_ahead(&hosts[0], it.id);
+    hosts[usize::from(keeps_running)..].iter().rev().for_each(|host| it.start(host));
+    it.pass(120).await;
+    for draw in 0..overwrites {
+        assert!(fleet.write(it.env.wall().0, it.id, &hosts, Write::Overwrite, draw));
+    }
+    hosts
+}
+
+/// For so long, clients are told of no replica with old bytes.
+async fn shows_no_old_bytes(it: &OnPartition, secs: u32) {
+    for _ in 0..secs / 5 {
+        it.pass(5).await;
+        for host in it.hosts().await {
+            let is_wrong = it.cluster.fleet().serves_wrong_bytes(&host, it.id);
+            assert!(!(is_wrong && is_shown(it, &host).await), "{host} serves old bytes");
+        }
+    }
+}
+
 #[test]
 fn a_replica_that_rejoins_by_a_snapshot_is_shown_only_if_it_lacks_nothing() {
-    for overwrites in [0, 5] {
+    for (keeps_running, overwrites) in [(false, 0), (false, 5), (true, 5)] {
         on_partition(AGED, move |it| async move {
-            it.stop_healing().await;
-            let (hosts, fleet) = (cut(&it).await, it.cluster.fleet());
-            fleet.leave_ahead(&hosts[0], it.id);
-            hosts.iter().rev().for_each(|host| it.start(host));
-            it.pass(120).await;
-            for draw in 0..overwrites {
-                assert!(fleet.write(it.env.wall().0, it.id, &hosts, Write::Overwrite, draw));
-            }
-            for round in 0..200 {
-                it.pass(5).await;
-                assert!(overwrites == 0 || !is_shown(&it, &hosts[0]).await, "it serves old bytes");
-                if round == 170 {
-                    it.cluster.fail_over();
-                }
-            }
+            let forked = fork(&it, keeps_running, overwrites).await.remove(0);
+            shows_no_old_bytes(&it, 850).await;
+            it.cluster.fail_over();
+            shows_no_old_bytes(&it, 150).await;
             assert!(!codes(&it).await.contains("REPLICA_STUCK"), "it has not rejoined");
-            assert_eq!(fleet.serves_wrong_bytes(&hosts[0], it.id), overwrites > 0);
-            assert_eq!(is_shown(&it, &hosts[0]).await, overwrites == 0);
+            assert_eq!(it.cluster.fleet().serves_wrong_bytes(&forked, it.id), overwrites > 0);
+            assert_eq!(is_shown(&it, &forked).await, overwrites == 0);
+        });
+    }
+}
+
+#[test]
+fn no_move_brings_the_old_bytes_of_a_rejoined_replica_to_clients() {
+    // Another host leaves, or the forked one: just after the rejoin, or after the scrub.
+    for (leaving, after_secs) in [(2, 0), (0, 0), (0, 800)] {
+        on_partition(AGED, move |it| async move {
+            let hosts = fork(&it, false, 5).await;
+            shows_no_old_bytes(&it, after_secs).await;
+            let (id, addr) = (it.id, &hosts[leaving]);
+            while codes(&it).await.contains("REPLICA_STUCK") {
+                shows_no_old_bytes(&it, 5).await;
+            }
+            it.ask(&format!("/dataPartition/decommission?id={id}&addr={addr}")).await;
+            shows_no_old_bytes(&it, 500).await;
+            assert!(!it.hosts().await.contains(addr), "{:?}", it.ask("/moves").await);
         });
     }
 }

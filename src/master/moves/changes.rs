@@ -182,7 +182,9 @@ pub(crate) fn make(
     if let Some(mut left) = effect.left.clone() {
         if mv.kind == PartitionKind::Data && *change == MoveChange::Left {
             super::departure::record(state, txn, mv, &mut left);
-            if state.damage.contains_key(&mv.partition) {
+            let is_stale =
+                state.data_partitions.get(&mv.partition).is_some_and(|it| it.stale.is_some());
+            if is_stale || state.damage.contains_key(&mv.partition) {
                 now.extra.set_part(&HiddenSource(true));
             }
         } else if let Some(earlier) = state.leftovers.get(&(key.0, key.1, left.addr.clone())) {

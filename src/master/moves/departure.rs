@@ -5,6 +5,7 @@ use crate::ids::PartitionId;
 use crate::model::{Damage, FindingKind, Key, Leftover, Move, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::backups::{Backups, Retention, Undoable};
+use crate::plan::copies::stale_heir;
 use crate::plan::corrupt::Corrupt;
 use crate::plan::moves::gate::{self, Forced};
 use crate::plan::moves::precedence::RECOVER;
@@ -27,6 +28,12 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
     };
     if let Some(retention) = retention {
         Undoable::mark(left, dp, retention, mv.transfer.bytes_copied);
+    }
+    if let Some(heir) = stale_heir(state, dp)
+        && let Some(mut dp) = txn.data_partition(id).as_deref().cloned()
+    {
+        dp.stale.iter_mut().for_each(|it| it.hosts.push(heir.to_owned()));
+        txn.put(dp);
     }
     if Corrupt::of(state).0.contains_key(&id.0) {
         edit_scrub_part(txn, |it: &mut Corrupt| it.forget(id, &mv.from));

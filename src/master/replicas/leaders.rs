@@ -1,10 +1,13 @@
 //! Asks replicas to lead.
 
+use crate::ids::Term;
 use crate::master::Master;
+use crate::master::cleanup::still_leads;
 use crate::master::divergence::check_heir;
-use crate::model::{PartitionKey, PartitionKind};
-use crate::plan::copies::may_lead;
+use crate::model::{DataPartition, PartitionKey, PartitionKind};
+use crate::plan::copies::{is_hidden, may_lead};
 use crate::plan::leaders::{Transfer, spread};
+use crate::plan::partition::{Partition, leader, live_hosts};
 use crate::wire::opcode::Opcode;
 use crate::wire::task::Subject;
 use std::collections::BTreeSet;
@@ -18,6 +21,23 @@ pub async fn balance_meta_leaders(master: &Master, nodes: &BTreeSet<String>) {
     };
     for Transfer { partition, to } in transfers {
         ask_to_lead(master, (PartitionKind::Meta, partition), &to).await;
+    }
+}
+
+/// Clients read from the leader and send it their overwrites, but find only the hosts that they are told.
+pub(crate) async fn take_lead_from_hidden(master: &Master, term: Term, dp: &DataPartition) {
+    let heir = {
+        let moment = master.moment();
+        let live = master.live();
+        let cluster = moment.view(&live.reports);
+        let leads = leader(&cluster, dp).is_some_and(|it| is_hidden(&moment.state, dp, &it));
+        let mut hosts = live_hosts(&cluster, dp).into_iter();
+        hosts.find(|host| leads && may_lead(&moment.state, dp.key(), host))
+    };
+    if let Some(heir) = heir
+        && still_leads(master, term).await
+    {
+        ask_to_lead(master, dp.key(), heir).await;
     }
 }
 

@@ -114,6 +114,7 @@ pub(crate) async fn round(master: &Master, term: Term) {
     probe_all(master, term, ready).await;
     record_power_loss(master).await;
     stale::record(master).await;
+    stale::take_leads(master, term).await;
 }
 
 async fn record_power_loss(master: &Master) {

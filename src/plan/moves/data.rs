@@ -22,7 +22,7 @@ use super::{
 };
 use crate::autopilot::Cause;
 use crate::capability::may_copy;
-use crate::copies::{is_complete, may_hold_only_version, renewal_secs};
+use crate::copies::{is_complete, may_hold_only_version, may_lead, renewal_secs};
 use crate::fence::{self, APPENDS_CONTINUE};
 use crate::life::Life;
 use crate::model::{DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
@@ -365,8 +365,9 @@ fn electing(view: &View<'_>, dp: &DataPartition) -> Action {
         return wait(Reason::ViewsLackTarget { from, to, secs: left.unsigned_abs() });
     }
     let key = (PartitionKind::Data, dp.partition_id);
-    let heir =
-        live.into_iter().find(|host| *host != mv.from && is_complete(cluster.state, key, host));
+    let staying =
+        live.into_iter().filter(|host| *host != mv.from && is_complete(cluster.state, key, host));
+    let heir = staying.min_by_key(|host| !may_lead(cluster.state, key, host));
     match (view.leader(), heir, memory.asked_at) {
         (Some(leader), Some(on), None) if leader == mv.from => Action::Ask(Ask::Lead { on }),
         (Some(_), ..) => Action::Change(MoveChange::Elected),

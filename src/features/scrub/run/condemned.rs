@@ -4,16 +4,14 @@ use super::findings::{is_proven, record};
 use crate::ids::{PartitionId, Term};
 use crate::marks::Branch;
 use crate::master::Master;
-use crate::master::cleanup::still_leads;
-use crate::master::leaders::ask_to_lead;
+use crate::master::leaders::take_lead_from_hidden;
 use crate::master::moves::decommission::{Marked, mark_in};
 use crate::master::moves::replicas::makes_way;
 use crate::model::{Damage, DecommissionType, Key, PartitionKind};
-use crate::plan::copies::{is_hidden, may_hold_only_version, may_lead};
+use crate::plan::copies::may_hold_only_version;
 use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::plan::moves::precedence::SCRUB_REPAIR;
-use crate::plan::partition::{leader, live_hosts};
 use crate::wire::reply::ApiError;
 
 /// A repair goes before the decommissions that operators ask for.
@@ -31,18 +29,7 @@ pub async fn act(master: &Master, term: Term) {
             let _ = record(master, dp, &[], |_| false, false).await;
             continue;
         }
-        let heir = {
-            let live = master.live();
-            let cluster = moment.view(&live.reports);
-            let leads = leader(&cluster, &**dp).is_some_and(|it| is_hidden(&moment.state, dp, &it));
-            let mut live = live_hosts(&cluster, &**dp).into_iter();
-            live.find(|host| leads && may_lead(&moment.state, key, host))
-        };
-        if let Some(heir) = heir
-            && still_leads(master, term).await
-        {
-            ask_to_lead(master, key, heir).await;
-        }
+        take_lead_from_hidden(master, term, dp).await;
         let is_free =
             !moment.state.moves.contains_key(&key) || makes_way(&moment.state, *id, SCRUB_REPAIR);
         let is_safe = |host: &String| !may_hold_only_version(&moment.state, dp, host);

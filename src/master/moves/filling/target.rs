@@ -13,7 +13,7 @@ use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::capability::Capability;
 use crate::plan::compare::wanted;
-use crate::plan::copies::is_condemned;
+use crate::plan::copies::{is_condemned, is_stale};
 use crate::plan::moves::DISK_HAS_FAILED;
 use crate::plan::overdue::Overdue;
 use crate::plan::reports::sum;
@@ -184,8 +184,8 @@ impl<'a> Target<'a> {
         self.master.call_plain(self.addr(), request).await
     }
 
-    /// The extents of each old host that is up. Those that are damaged come last, and before them
-    /// those that may have lost overwrites in a restart.
+    /// The extents of each old host that is up. Those that are damaged come last. Before them come
+    /// the stale ones, and before those the ones that may have lost overwrites in a restart.
     pub async fn lists(&self) -> Result<Vec<Vec<Extent>>, ApiError> {
         let Self { master, mv, from } = *self;
         let list = |host: &'a String| async move {
@@ -194,9 +194,18 @@ impl<'a> Target<'a> {
         let (state, mut from) = (master.state(), Vec::from_iter(from));
         let (overdue, key) = (Overdue::of(&state), (mv.kind, mv.partition));
         from.sort_by_key(|host| {
-            (is_condemned(&state, key, host), overdue.has_restarted(mv.partition, host))
+            (
+                is_condemned(&state, key, host),
+                self.is_stale(host),
+                overdue.has_restarted(mv.partition, host),
+            )
         });
         try_join_all(from.into_iter().map(list)).await
+    }
+
+    fn is_stale(&self, host: &str) -> bool {
+        let state = self.master.state();
+        state.data_partitions.get(&self.mv.partition).is_some_and(|dp| is_stale(&state, dp, host))
     }
 
     /// The extents that it has to hold, in the order of their numbers, each with its source.
@@ -225,9 +234,10 @@ impl<'a> Target<'a> {
                 && findings(extent.id).any(|it| !it.certain)
                 && lists.iter().flatten().any(is_better)
         };
-        // A condemned replica can have more damage than the findings name.
-        let is_condemned = damage.as_ref().is_some_and(|damage| damage.condemns(&mv.from));
-        let wanted = wanted(lists, if is_condemned { "" } else { &mv.from }, |it| {
+        // A condemned or stale replica can have more damage than the findings name.
+        let is_doubted = self.is_stale(&mv.from)
+            || damage.as_ref().is_some_and(|damage| damage.condemns(&mv.from));
+        let wanted = wanted(lists, if is_doubted { "" } else { &mv.from }, |it| {
             is_bad(it) || is_passed_over(it)
         });
         match wanted.iter().find(|extent| is_bad(extent) && !self.has_all_hosts()) {

@@ -152,7 +152,7 @@ async fn find_expendable(master: &Master, id: PartitionId) {
         if is_explained && (Replicas { master, id }).have_all_of(&staying, host).await {
             let Live { probes, reports, .. } = &mut *master.live();
             if let Some(it) = reports.probed.suspect_mut(key, host) {
-                (it.is_expendable, it.is_stale) = (true, it.is_stale || it.sign == Sign::Behind);
+                it.is_expendable = true;
             }
             probes.lost_logs.push(key);
         }

@@ -3,17 +3,18 @@
 //! A partition that hides a replica refuses appends. So a stuck replica stays in service while it misses only probes.
 
 use super::one::Outcome;
-use crate::ids::PartitionId;
+use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::Master;
+use crate::master::leaders::take_lead_from_hidden;
 use crate::master::live::Live;
 use crate::model::{DataPartition, Stale};
 use crate::mutants::mutant;
 use crate::plan::copies::may_hold_only_version;
 use crate::plan::fence::is_needed_to_hide;
-use crate::plan::overdue::Overdue;
+use crate::plan::overdue::{Overdue, Restart};
 use crate::plan::partition::Partition;
-use crate::plan::stuck::{Probed, Response};
+use crate::plan::stuck::{Probed, Response, Sign, Stuck};
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -92,18 +93,48 @@ impl Staleness {
     }
 }
 
+/// All other hosts may have lost the end of the log together, so this one can have entries that they lack.
+/// A later copy has its log from them.
+fn may_have_forked(state: &State, overdue: &Overdue, dp: &DataPartition, host: &str) -> bool {
+    let others = || dp.hosts.iter().filter(|it| *it != host);
+    let is_copied_since = |host: &String, since: Option<i64>| {
+        let ended = state.past_moves.values().filter(|it| Some(it.ended) > since);
+        let mut moves = ended.map(|it| &it.last).chain(state.moves.get(&dp.key()).map(|it| &**it));
+        moves.any(|mv| (mv.kind, mv.partition) == dp.key() && mv.to.addr == *host)
+    };
+    let has_others = |restart: &Restart| {
+        others().any(|it| restart.nodes.contains(it))
+            && others()
+                .all(|it| restart.nodes.contains(it) || is_copied_since(it, restart.at_risk_since))
+    };
+    overdue.restarts(dp.partition_id).filter(|it| it.is_observed).any(has_others)
+}
+
 /// A replica whose log has forked gets a snapshot without data, as soon as the leader truncates its own log. It is
-/// then in step, and lacks all overwrites since the fork. Only a scrub can tell that it has missed none.
+/// then in step, and lacks all overwrites since the fork. Only a scrub can tell that it has missed none. If moves
+/// have replaced the restarted hosts, that is the scrub which their copies are owed.
 fn may_have_skipped(state: &State, overdue: &Overdue, dp: &DataPartition, host: &str) -> bool {
-    (overdue.were_others_down(dp, host, "") || may_hold_only_version(state, dp, host))
+    (may_have_forked(state, overdue, dp, host)
+        || overdue.has_copy(dp.partition_id)
+        || may_hold_only_version(state, dp, host))
         && !mutant!("a snapshot heals a forked log")
+}
+
+/// Takes the lead from the hidden replicas that are in step.
+pub(super) async fn take_leads(master: &Master, term: Term) {
+    let state = master.state();
+    let unproven = master.live().probes.staleness.unproven.clone();
+    for dp in unproven.iter().filter_map(|id| state.data_partitions.get(id)) {
+        take_lead_from_hidden(master, term, dp).await;
+    }
 }
 
 /// Takes in a probe that has found these hosts stale, and those in step.
 pub(super) fn note(master: &Master, dp: &DataPartition, stale: &[String], in_step: &[String]) {
     let state = master.state();
+    let overdue = || Overdue::with_last_copies(&state, dp.partition_id);
     let is_unproven = |host: &String| {
-        dp.stale_hosts().contains(host) && may_have_skipped(&state, &Overdue::of(&state), dp, host)
+        dp.stale_hosts().contains(host) && may_have_skipped(&state, &overdue(), dp, host)
     };
     let (unproven, in_step): (Vec<String>, Vec<String>) =
         in_step.iter().cloned().partition(is_unproven);
@@ -112,10 +143,14 @@ pub(super) fn note(master: &Master, dp: &DataPartition, stale: &[String], in_ste
     for host in stale {
         reports.probed.suspect_mut(dp.key(), host).into_iter().for_each(|it| it.is_stale = true);
     }
+    // The index of a forked log says nothing about what it has missed.
+    let lacks_overwrites = |host: &str, it: Stuck| {
+        it.is_stale || (it.sign != Sign::Stopped && may_have_forked(&state, &overdue(), dp, host))
+    };
     let is_to_hide = |host: &&String| match dp.stale_hosts().contains(host) {
         true => !in_step.contains(host),
         false => {
-            reports.probed.stuck(dp.key(), host).is_some_and(|it| it.is_stale)
+            reports.probed.stuck(dp.key(), host).is_some_and(|it| lacks_overwrites(host, it))
                 && !mutant!("a stuck replica stays in service")
         }
     };
@@ -166,7 +201,6 @@ pub(super) async fn record(master: &Master) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::stuck::Sign;
     use crate::plan::world::World;
 
     /// The first two hosts apply one entry after `group`. The third one stays at its index, or is down.

@@ -6,7 +6,7 @@
 use super::View;
 use crate::broken::is_broken;
 use crate::capability::may_copy;
-use crate::copies::is_complete;
+use crate::copies::{is_complete, is_stale};
 use crate::fence::{self, Fence};
 use crate::life::Life;
 use crate::model::{DataPartition, Ending, PartitionKind, PartitionStatus, Phase};
@@ -164,7 +164,8 @@ fn other_source(view: &View<'_>, dp: &DataPartition) -> Option<Action> {
     let is_good = |host: &&String| {
         is_complete(cluster.state, key, host) && life(cluster, dp, host) == Life::Live
     };
-    let host = dp.hosts.iter().find(is_good).filter(|host| Some(*host) != dp.hosts.first())?;
+    let best = dp.hosts.iter().filter(is_good).min_by_key(|it| is_stale(cluster.state, dp, it));
+    let host = best.filter(|host| Some(*host) != dp.hosts.first())?;
     (!mutant!("a dead host stays the source of repairs"))
         .then(|| Action::Change(MoveChange::RepairedFrom { host: host.clone() }))
 }
