@@ -176,6 +176,10 @@ pub struct Config {
     pub exporter_port: Option<u16>,
     /// `prof`: another port for the same.
     pub prof: Option<u16>,
+    /// `consulAddr`: the agent at which the master registers its metrics.
+    pub consul_addr: Option<String>,
+    /// `consulMeta`: `name=value` pairs for that registration, separated by semicolons.
+    pub consul_meta: Option<String>,
 }
 
 /// The backups that a master makes by itself.
@@ -259,8 +263,6 @@ const ACCEPTED: &[&str] = &[
     "warnLogDir",
     "buffersTotalLimit",
     "enableLogPanicHook",
-    "consulAddr",
-    "consulMeta",
     "ipFilter",
     "enablePid",
     "pushAddr",
@@ -469,6 +471,8 @@ impl Config {
             exporter_enable: r.flag("exporterEnable", true),
             exporter_port: side_port(r, "exporterPort"),
             prof: side_port(r, "prof"),
+            consul_addr: r.text("consulAddr"),
+            consul_meta: r.text("consulMeta"),
         })
     }
 

@@ -163,21 +163,19 @@ fn main() -> ExitCode {
         None => arguments.config.as_deref(),
     };
     let file = file.expect("clap asks for it");
-    let (config, config_text) =
-        match read_text(file).and_then(|text| Ok((config_file::parse(file, &text)?, text))) {
-            Ok(read) => read,
-            Err(why) => {
-                eprintln!("cfs-master: {why}");
-                return ExitCode::from(2);
-            }
-        };
+    let config = match read_text(file).and_then(|text| config_file::parse(file, &text)) {
+        Ok(config) => config,
+        Err(why) => {
+            eprintln!("cfs-master: {why}");
+            return ExitCode::from(2);
+        }
+    };
     let runtime = runtime();
     let outcome = match &arguments.command {
         Some(Command::Import(import)) => runtime.block_on(import.run(&config)),
         Some(Command::Restore(restore)) => runtime.block_on(restore.run(&config)),
         Some(Command::Rebuild(rebuild)) => runtime.block_on(rebuild.run(&config)),
-        _ => runtime
-            .block_on(run(Ready { env: env::tokio::production(), config, config_text }, offset)),
+        _ => runtime.block_on(run(Ready { env: env::tokio::production(), config }, offset)),
     };
     runtime.shutdown_timeout(Duration::from_secs(1));
     ended(outcome)
@@ -253,10 +251,10 @@ fn check_config(file: &Path, file_only: bool) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-async fn run(Ready { env, config, config_text }: Ready, offset: UtcOffset) -> Result<(), String> {
+async fn run(Ready { env, config }: Ready, offset: UtcOffset) -> Result<(), String> {
     preflight::refuse_superseded(&config.store_dir)?;
     preflight::refuse_go_directories(&config).map_err(|(key, why)| format!("{key} {why}"))?;
-    let (dir, consul) = (config_file::log_dir(&config), Registration::of(&config, &config_text));
+    let (dir, consul) = (config_file::log_dir(&config), Registration::of(&config));
     dir.iter().for_each(|it| cfs_master::env::private::make_entries_private(&it.join("master")));
     let options = log::Options {
         dir,

@@ -67,3 +67,6 @@ pub const UNKNOWN_ADDRESSES_MAX: usize = 4_096;
 
 /// Bytes of the name of a zone.
 pub const ZONE_NAME_BYTES_MAX: usize = 255;
+
+/// Differences are told for each page, bytes.
+pub const PAGE: usize = 4_096;

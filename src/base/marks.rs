@@ -2,33 +2,16 @@
 //! `simulation`, which no release has, reaching one does nothing.
 
 macro_rules! marks {
-    ($($(#[$doc:meta])* $name:ident,)* ; $($(#[$later_doc:meta])* $later:ident,)*) => {
+    ($($(#[$doc:meta])* $name:ident,)*) => {
         /// A rare branch.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[cfg_attr(feature = "simulation", derive(serde::Serialize, serde::Deserialize))]
         pub enum Branch {
             $($(#[$doc])* $name,)*
-            $($(#[$later_doc])* $later,)*
         }
 
         impl Branch {
-            pub const ALL: &[Self] = &[$(Self::$name,)* $(Self::$later,)*];
-        }
-
-        /// The branches of release 857264c. It cannot grow, so the master no longer uses it.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        #[cfg_attr(feature = "simulation", derive(serde::Serialize, serde::Deserialize))]
-        pub enum Mark {
-            $($(#[$doc])* $name,)*
-        }
-
-        impl Mark {
-            pub const ALL: &[Mark] = &[$(Mark::$name),*];
-
-            /// The program has taken this branch.
-            pub fn reach(self) {
-                Branch::ALL[self as usize].reach();
-            }
+            pub const ALL: &[Self] = &[$(Self::$name,)*];
         }
     };
 }
@@ -108,7 +91,6 @@ marks! {
     MemberForgotten,
     /// A raft group was asked to remove a member that is no host.
     LeftoverExpelled,
-    ;
     /// The autopilot is about to commit that a node is lost.
     NodeLost,
     /// It is about to commit new moves.
@@ -146,10 +128,4 @@ impl Branch {
 #[cfg(feature = "simulation")]
 pub fn follow(listener: impl Fn(Branch) + 'static) {
     LISTENER.set(Some(Box::new(listener)));
-}
-
-/// The same for those that are a [`Mark`].
-#[cfg(feature = "simulation")]
-pub fn listen(listener: impl Fn(Mark) + 'static) {
-    follow(move |branch| Mark::ALL.get(branch as usize).copied().into_iter().for_each(&listener));
 }

@@ -27,18 +27,15 @@ pub struct Registration {
 }
 
 impl Registration {
-    /// `None` without `consulAddr` or metrics. `text` is the configuration file: [`Config`] is
-    /// released, and cannot get fields.
-    pub fn of(config: &Config, text: &str) -> Option<Self> {
-        let file = super::config_file::keys(text)?;
-        let key = |name: &str| file[name].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
-        let agent = key("consulAddr").filter(|_| config.exporter_enable)?;
+    /// `None` without `consulAddr` or metrics.
+    pub fn of(config: &Config) -> Option<Self> {
+        let agent = config.consul_addr.clone().filter(|_| config.exporter_enable)?;
         let host = match config.ip.filter(|ip| !ip.is_unspecified()) {
             Some(ip) => ip.to_string(),
             None => config.own_addr().rsplit_once(':')?.0.trim_matches(['[', ']']).to_owned(),
         };
         let (port, cluster) = (config.listen, &config.cluster_name);
-        let pairs = key("consulMeta").unwrap_or_else(|| META_DEFAULT.to_owned());
+        let pairs = config.consul_meta.as_deref().unwrap_or(META_DEFAULT);
         let mut meta = json!({"metric_path": "/metrics", "cluster": cluster});
         for (name, value) in pairs.split(';').filter_map(|pair| pair.split_once('=')) {
             meta[name] = json!(value);
@@ -106,8 +103,7 @@ mod tests {
             "peers": "1:master-0.master-service:17010", "walDir": "w", "storeDir": "s",
             "exporterPort": "9500", "consulAddr": agent, "consulMeta": "team=storage",
         });
-        let text = file.to_string();
-        Registration::of(&Config::parse("test", &text).unwrap().0, &text)
+        Registration::of(&Config::parse("test", &file.to_string()).unwrap().0)
     }
 
     /// Responds to one registration, and returns its body.

@@ -29,7 +29,6 @@ mod partition;
 mod progress;
 mod quorum;
 mod quota;
-mod released;
 mod request;
 mod restart;
 mod rolling;

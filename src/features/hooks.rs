@@ -1,7 +1,5 @@
 //! What the core asks of the features: their work on the leader, and what nodes tell them.
 
-mod parts;
-
 use super::{
     autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, scrub, slow, status,
     versions,
@@ -18,7 +16,6 @@ use crate::wire::prometheus::Page;
 use crate::wire::report::Response;
 use std::time::Duration;
 
-pub(crate) use parts::unreadable_parts;
 pub(crate) use scrub::run::awaits_reports;
 /// Compares replicas before a move relies on them.
 pub(crate) use scrub::run::inquiry::inquire;

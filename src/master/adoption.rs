@@ -12,11 +12,10 @@ use crate::limits;
 use crate::marks::Branch;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
-use crate::master::moves::backups::edit_scrub_part;
+use crate::master::moves::backups::edit_scrub;
 use crate::master::register::adopt_node;
 use crate::model::{Key, Restored, Survey};
 use crate::plan::adoption::{Orders, Plan, Step, plan_with};
-use crate::plan::backups::RestoredAt;
 use crate::state::invariants::meta_ranges_leave_no_gap;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
@@ -113,7 +112,7 @@ async fn finish(master: &Master, has_gaps: bool) -> Result<(), ApiError> {
     let ended = master.commit("end restore", |_, txn| {
         txn.delete::<Restored>(&Key::Restored.to_string());
         txn.put(Survey { has_gaps, ..Survey::default() });
-        edit_scrub_part(txn, |it: &mut RestoredAt| it.0 = Some(master.env.wall().secs()));
+        edit_scrub(txn, |it| it.restored_at = Some(master.env.wall().secs()));
         Ok(())
     });
     ended.await?;

@@ -37,9 +37,8 @@ use crate::master::standby::watch_others;
 use crate::master::usage_limits::record_all_limits;
 use crate::master::version::raise_version;
 use crate::master::{probes, stages};
-use crate::model::{Autopilot, ClusterValue, Duty, DutyMode};
+use crate::model::{Autopilot, ClusterValue, DutyMode};
 use crate::mutants::mutant;
-use crate::plan::slow;
 use crate::raft::Role;
 use crate::wire::reply::ApiError;
 use futures::future::BoxFuture;
@@ -280,7 +279,7 @@ impl Drop for Lasting {
 impl LeaderTasks {
     async fn begin(master: &Arc<Master>, role: &Role) -> Option<Self> {
         // A leader of a later release may have stored it since this master started.
-        if let Some((key, why)) = hooks::unreadable_parts(&master.state()).pop() {
+        if let Some((key, why)) = master.state().unreadable_safeguard() {
             tracing::error!(key, why, "cannot lead with an unreadable record: upgrade this master");
             master.raft.hand_over().await;
             master.env.sleep(UNREADABLE_RETRY_INTERVAL).await;
@@ -387,9 +386,6 @@ impl Master {
             {
                 let mut autopilot = Autopilot::default();
                 autopilot.settings.set_mode(&self.config.autopilot, DutyMode::On);
-                if Duty::WITH_MODE.iter().all(|it| self.config.autopilot.contains(it)) {
-                    autopilot.settings.modes.insert(slow::DUTY.into(), DutyMode::On);
-                }
                 txn.put(autopilot);
             }
             if !state.users.contains_key("root") {

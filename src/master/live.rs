@@ -1,21 +1,22 @@
 //! What a leader knows besides the replicated state. Memory only: a new leader starts empty.
 
 use super::ongoing::InFlight;
-use super::{adoption, checks, cleanup, empty_partitions, loading, marking, moves};
-use super::{replica, safeguards, version};
+use super::{
+    adoption, checks, cleanup, empty_partitions, loading, marking, moves, replica, safeguards,
+    version,
+};
 use crate::env::Mono;
 use crate::features::memory::Memory;
 use crate::limits::{self, work};
 use crate::master::probe;
 use crate::model::PartitionKind;
 use crate::model::topology::zone_or_default;
-use crate::plan::autopilot::Pilot;
+use crate::plan::autopilot::{Pilot, record_of};
 use crate::plan::changed::Changed;
 use crate::plan::liveness::Liveness;
 use crate::plan::moves::replica_meta::Watch;
 use crate::plan::placement::Selectors;
 use crate::plan::reports::Reports;
-use crate::plan::slow::Marks;
 use crate::state::State;
 use parking_lot::{Mutex, MutexGuard};
 use std::ops::{Deref, DerefMut};
@@ -116,7 +117,7 @@ impl Live {
         for node in state.meta_nodes.values().filter(|node| node.partition_limit > 0) {
             reports.meta_node_mut(&node.addr).partition_limit = node.partition_limit;
         }
-        reports.set_slow(Marks::stored(state));
+        reports.set_slow(record_of(state).slow.clone());
         Self { reports, features: Memory::new(now.0), ..Self::default() }
     }
 

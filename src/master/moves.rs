@@ -47,7 +47,6 @@ mod tracker;
 pub use drains::{disks, meta_nodes, nodes};
 pub use filling::extents;
 pub(crate) use filling::{appends, log_growth, survivors};
-pub mod adopt {}
 
 use crate::master::cleanup::still_leads;
 use crate::master::moves::ask::{ask_leftover, ask_nodes, expel_leftover};
@@ -138,7 +137,7 @@ pub(crate) async fn carry_out_moves(master: Arc<Master>, term: Term) {
         let state = master.state();
         let is_long = |mv: &Move| {
             mv.phase.fills()
-                || matches!(master.live().reason_of(mv), Some(Reason::Comparing { .. }))
+                || matches!(master.live().moves.waits_for(mv), Some(Reason::Comparing { .. }))
         };
         let is_short = |job: &Job| match job {
             Job::Move(key) => !state.moves.get(key).is_some_and(|mv| is_long(mv)),
@@ -238,7 +237,6 @@ async fn work_on_leftover(master: &Master, key: &LeftoverKey, term: Term) {
     while master.ready_term() == Some(term) {
         let Some((left, step)) = decide(master, term, |it| it.leftover(key)) else { return };
         let went_on = match step {
-            leftover::Step::Wait(_) => return,
             leftover::Step::End => end_leftover(master, &left).await,
             leftover::Step::Ask => {
                 still_leads(master, term).await && ask_leftover(master, &left, term).await

@@ -1,6 +1,8 @@
 //! The autopilot's record: its settings, and what must survive a change of leader.
 
-use super::record::record;
+use super::own::Handover;
+use super::own::slow::Marks;
+use super::record::{is_unset, record};
 use crate::ids::PartitionId;
 use crate::limits::autopilot_wait_secs;
 use serde::{Deserialize, Serialize};
@@ -17,12 +19,17 @@ pub enum Duty {
     Placement,
     Balance,
     Leaders,
+    /// Steers clients away from slow nodes. It moves no replica, and has no plan and no end.
+    Slow,
 }
 
 impl Duty {
     /// What [`Self::list`] accepts, for error messages.
-    pub const EXPECTED: &str = "all, or any of heal, space, placement, balance and leaders";
-    pub const WITH_MODE: [Self; 5] =
+    pub const EXPECTED: &str = "all, or any of heal, space, placement, balance, leaders and slow";
+    pub const WITH_MODE: [Self; 6] =
+        [Self::Heal, Self::Space, Self::Placement, Self::Balance, Self::Leaders, Self::Slow];
+    /// Those of them that can be planned, and run to an end.
+    pub const PLANNED: [Self; 5] =
         [Self::Heal, Self::Space, Self::Placement, Self::Balance, Self::Leaders];
 
     pub fn text(self) -> &'static str {
@@ -33,6 +40,7 @@ impl Duty {
             Self::Placement => "placement",
             Self::Balance => "balance",
             Self::Leaders => "leaders",
+            Self::Slow => "slow",
         }
     }
 
@@ -42,6 +50,62 @@ impl Duty {
         match text {
             "all" => Some(Self::WITH_MODE.to_vec()),
             _ => text.split(',').map(named).collect(),
+        }
+    }
+}
+
+/// Why a replica or a leader moves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Cause {
+    NodeLost,
+    DiskBroken,
+    ReplicaLost,
+    Damaged,
+    TooFewReplicas,
+    MoreReplicas,
+    DiskFull,
+    WrongZones,
+    SameMachine,
+    SameRack,
+    SeveralSets,
+    UnevenNodes,
+    UnevenDisks,
+    UnevenLeaders,
+}
+
+impl Cause {
+    pub fn duty(self) -> Duty {
+        match self {
+            Self::NodeLost
+            | Self::DiskBroken
+            | Self::ReplicaLost
+            | Self::Damaged
+            | Self::TooFewReplicas => Duty::Heal,
+            Self::MoreReplicas => Duty::Replicas,
+            Self::DiskFull => Duty::Space,
+            Self::WrongZones | Self::SameMachine | Self::SameRack => Duty::Placement,
+            Self::SeveralSets | Self::UnevenNodes | Self::UnevenDisks => Duty::Balance,
+            Self::UnevenLeaders => Duty::Leaders,
+        }
+    }
+
+    pub fn text(self) -> &'static str {
+        match self {
+            Self::NodeLost => "a replica's node is lost",
+            Self::DiskBroken => "a replica's disk is broken",
+            Self::ReplicaLost => "a node has lost or stopped its replica",
+            Self::Damaged => "a replica is damaged",
+            Self::TooFewReplicas => "the partition has too few hosts",
+            Self::MoreReplicas => "the volume's replica count was changed",
+            Self::DiskFull => "a disk or a meta node's memory is nearly full",
+            Self::WrongZones => "the replicas are in the wrong zones or in too few",
+            Self::SameMachine => "two replicas share a machine",
+            Self::SameRack => "two replicas share a rack",
+            Self::SeveralSets => "the replicas are in several node sets of one zone",
+            Self::UnevenNodes => "nodes are unevenly filled",
+            Self::UnevenDisks => "disks are unevenly filled",
+            Self::UnevenLeaders => "raft leaders are unevenly spread",
         }
     }
 }
@@ -153,6 +217,37 @@ pub struct PendingMove {
     pub to: String,
 }
 
+/// A planned restart holds the duties for this long, seconds.
+const RESTART_SECS: i64 = 600;
+
+/// Whether and when the autopilot heals.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Healing {
+    /// `heal` may force the raft group of two data replicas when one is lost.
+    pub heals_pairs: bool,
+    /// When a node was last prepared for a restart, unix seconds.
+    pub restart_prepared: Option<i64>,
+    /// Repairs are due, or were within the wait. A new leader starts that wait again.
+    pub is_healing: bool,
+}
+
+impl Healing {
+    pub fn is_restart_planned(&self, wall_secs: i64) -> bool {
+        self.restart_prepared.is_some_and(|at| at.abs_diff(wall_secs) < RESTART_SECS.unsigned_abs())
+    }
+}
+
+/// What an unreachable node has last reported of its replicas of pairs.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LastSizes {
+    /// The start of the outage.
+    pub since: u64,
+    /// Bytes of its replicas that the other one of the pair had not matched; `None`: unknown.
+    pub unmatched: BTreeMap<u64, Option<u64>>,
+}
+
 record! {
     /// `~autopilot`.
     pub struct Autopilot at Key::Autopilot {
@@ -172,6 +267,14 @@ record! {
         /// Zones and disks that have crossed a threshold, and have not reached their goal since.
         uneven: BTreeSet<String> = "uneven";
         pending: Vec<PendingMove> = "pending";
+        healing: Healing = "kept", unless is_unset;
+        handover: Handover = "handover", unless is_unset;
+        /// By address.
+        last_sizes: BTreeMap<String, LastSizes> = "last-sizes", unless is_unset;
+        /// When a client on a data node's machine was last seen, unix seconds. It holds for all volumes and
+        /// machines, because a scheduler can start the next one anywhere.
+        local_client_seen: Option<i64> = "local-clients", unless is_unset;
+        slow: Marks = "slow", unless is_unset;
     }
 }
 

@@ -34,12 +34,10 @@ mod version;
 pub mod volume;
 pub mod volume_parts;
 
-// The released names of two types.
-pub use {InternedList as Few, own::Quiet};
-
 pub use attribute::{Attribute, Place};
 pub use autopilot::{
-    Autopilot, AutopilotSettings, Brake, Duty, DutyMode, Hold, Outage, PendingMove,
+    Autopilot, AutopilotSettings, Brake, Cause, Duty, DutyMode, Healing, Hold, LastSizes, Outage,
+    PendingMove,
 };
 pub use balance::{BalancePlan, PartitionBalance, ReplicaBalance};
 pub use cluster::ClusterValue;
@@ -63,8 +61,14 @@ pub use moves::{
     StepTaken, Task, Transfer,
 };
 pub use nodes::{DataNode, DecommissionDisk, IgnoredPartition, MetaNode};
+pub use own::backups::{Backup, Backups, Retention};
+pub use own::corrupt::{Corrupt, Corruption};
+pub use own::move_details::{Displaced, Fence, Origin, Settling};
+pub use own::overdue::Overdue;
+pub use own::scrubs::{MetaFinding, MetaRun, MetaScrubs, PowerLoss, Reading, Starts, Window};
+pub use own::unlisted::Unlisted;
 pub use own::{
-    Admission, ApprovedStop, CreateIntent, FlashEviction, Imported, QuietKind, Restored,
+    Admission, ApprovedStop, CreateIntent, FlashEviction, Imported, Muted, QuietKind, Restored,
     SettingChange, Silence, Survey, Tombstone, VolumeIntent,
 };
 pub use protection::{Audited, Mode, Proof, Protection, Right, Role};
@@ -84,6 +88,6 @@ pub use volume_parts::{
 mod tests;
 
 // The lower layers, under the names that they have in every crate.
-use cfs_master_base::{ids, limits};
+use cfs_master_base::{ids, limits, mutants};
 use cfs_master_go as go;
 use cfs_master_wire as wire;

@@ -6,6 +6,8 @@
 
 use super::autopilot::Duty;
 use super::key::{Key, PartitionKind};
+use super::own::backups::Backup;
+use super::own::move_details::{Displaced, Fence, Origin, Proof, Settling};
 use super::record::{JsonRecord, is_unset, record};
 use crate::ids::{NodeId, NodeSetId, PartitionId, Term, VolumeId};
 use crate::wire::peer::Peer;
@@ -192,6 +194,18 @@ record! {
         duty: Option<Duty> = "duty", unless is_unset;
         /// The disk of `to` that should take the replica; empty: any.
         to_disk: String = "to-disk", unless is_unset;
+        origin: Origin = "origin", unless is_unset;
+        /// An operator has requested it with `force`.
+        is_forced: bool = "forced", unless is_unset;
+        /// It takes no step until an operator resumes it.
+        is_paused: bool = "paused", unless is_unset;
+        fence: Fence = "fence", unless is_unset;
+        /// Clients may not know its old replica, which then cannot refuse their appends after the move.
+        has_hidden_source: bool = "hidden-source", unless is_unset;
+        proof: Proof = "proof", unless is_unset;
+        settling: Settling = "settling", unless is_unset;
+        /// The move that is queued again when this one ends. Read it with [`Displaced::behind`].
+        displaced: Option<Box<Displaced>> = "displaced", unless is_unset;
     }
 }
 
@@ -219,6 +233,11 @@ impl Move {
             _ => self.transfer.evidence.is_none(),
         };
         Some(self.to.addr.as_str()).filter(|to| is_unverified && !to.is_empty())
+    }
+
+    #[must_use]
+    pub fn with_pause(&self, is_paused: bool) -> Self {
+        Self { is_paused, ..self.clone() }
     }
 
     /// The new replica comes from a backup.
@@ -277,6 +296,8 @@ record! {
         may_copy: bool = "may-copy", unless is_unset;
         /// Unix seconds.
         since: i64 = "since";
+        /// What it is to become.
+        backup: Option<Backup> = "undoable", unless is_unset;
     }
 }
 

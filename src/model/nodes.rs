@@ -55,6 +55,8 @@ record! {
         max_dp_cnt_limit: u64 = "MaxDpCntLimit";
         /// Empty: [`DEFAULT_RACK`].
         rack: String = "Rack", unless String::is_empty;
+        /// Ours: the ID that its last registration returned. Stored only in a cluster that was restored.
+        running_id: Option<NodeId> = "running-id", unless Option::is_none;
     }
 }
 
@@ -117,6 +119,8 @@ record! {
         partition_limit: u64 = "PartitionLimit", unless super::record::is_unset;
         /// Empty: [`DEFAULT_RACK`].
         rack: String = "Rack", unless String::is_empty;
+        /// Ours: the ID that its last registration returned. Stored only in a cluster that was restored.
+        running_id: Option<NodeId> = "running-id", unless Option::is_none;
     }
 }
 

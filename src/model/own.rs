@@ -1,7 +1,15 @@
 //! Records that v3.5.3 has no form for, under keys that it does not read (prefix `~`).
 
+pub mod backups;
+pub mod corrupt;
+pub mod move_details;
+pub mod overdue;
+pub mod scrubs;
+pub mod slow;
+pub mod unlisted;
+
 use super::key::PartitionKind;
-use super::record::record;
+use super::record::{is_unset, record};
 use crate::ids::{PartitionId, Term, VolumeId};
 use std::collections::BTreeSet;
 
@@ -98,10 +106,6 @@ pub struct Handover {
     pub go_masters: Vec<String>,
 }
 
-impl super::record::Extension for Handover {
-    const NAME: &'static str = "handover";
-}
-
 /// What an operator need not be told of.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum QuietKind {
@@ -138,7 +142,18 @@ record! {
         by: String = "by";
         /// Of a node or a master, with or without maintenance.
         stop: Option<ApprovedStop> = "stop", unless Option::is_none;
+        /// Of a code.
+        muted: Muted = "muted", unless is_unset;
     }
+}
+
+/// The cases that a mute hides.
+#[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
+#[serde(default)]
+pub struct Muted {
+    /// `None`: every case.
+    pub count: Option<usize>,
+    pub hashes: BTreeSet<u32>,
 }
 
 impl Silence {
@@ -157,9 +172,6 @@ pub struct ApprovedStop {
     /// What told the process from its successor, if the leader knew.
     pub instance: Option<String>,
 }
-
-/// The released name of [`Silence`].
-pub type Quiet = Silence;
 
 record! {
     /// `~changed#<number>`: a setting of the cluster was changed.

@@ -215,6 +215,9 @@ record! {
         since: i64 = "since";
         /// Who gave it.
         by: String = "by";
+        /// The address is that of a server which forwards its users' headers, so the role also applies to
+        /// requests that look like a browser's.
+        relays_browsers: bool = "relays-browsers", unless std::ops::Not::not;
     }
 }
 

@@ -2,13 +2,10 @@
 //!
 //! The rules are those of Go's encoding/json as v3.5.3 uses it: every field is written, a missing
 //! or `null` field keeps its zero value, names match exactly or else without regard to case. Fields
-//! of unknown names are kept and written again, so that a newer release's records survive.
+//! of unknown names are kept and written again, so that a newer release's records survive. That
+//! holds only for what `record!` declares: a new member of any other type needs a group version.
 //!
 //! Invariant: no I/O and no rules of the cluster; bytes that do not parse are values.
-
-mod extension;
-
-pub use extension::Extension;
 
 use super::key::Key;
 use crate::go;

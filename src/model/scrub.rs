@@ -1,8 +1,12 @@
 //! The scrubber's records: its settings, its runs, and what it has found.
 
-use super::record::record;
+use super::record::{is_unset, record};
 use crate::ids::{PartitionId, VolumeId};
+use crate::{
+    Backups, Corrupt, Fence, MetaScrubs, Overdue, PowerLoss, Reading, Starts, Unlisted, Window,
+};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// How often replicas are compared, and how fast they may be read for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,6 +75,17 @@ record! {
         deep_scheduled: i64 = "deep-scheduled";
         /// An operator has set the interval of deep scrubs.
         is_deep_chosen: bool = "is-deep-chosen", unless std::ops::Not::not;
+        reading: Reading = "reading", unless is_unset;
+        /// By the number of a run in progress.
+        windows: BTreeMap<u64, Window> = "windows", unless is_unset;
+        meta: MetaScrubs = "meta", unless is_unset;
+        overdue: Overdue = "overdue", unless is_unset;
+        starts: Starts = "starts", unless is_unset;
+        power_loss: PowerLoss = "power-loss", unless is_unset;
+        corrupt: Corrupt = "corrupt", unless is_unset;
+        backups: Backups = "backups", unless is_unset;
+        /// When the last restore of the masters ended, unix seconds.
+        restored_at: Option<i64> = "restored-at", unless is_unset;
     }
 }
 
@@ -109,6 +124,10 @@ record! {
         since: i64 = "since";
         /// Hosts whose replicas an operator has asked to replace, and whose moves have not started.
         repairs: Vec<String> = "repairs";
+        /// Its certain findings have a proof. Those of 857264c rest on votes and absences alone.
+        is_proven: bool = "proven", unless is_unset;
+        unlisted: Unlisted = "unlisted", unless is_unset;
+        fence: Fence = "fence", unless is_unset;
     }
 }
 

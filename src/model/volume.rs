@@ -128,6 +128,9 @@ record! {
             set by Number("remoteCacheMaxFileSizeMB", 0..=i64::MAX);
         min_read_ahead_size: i64 = "MinReadAheadSize", unless super::record::is_unset,
             set by Number("minReadAheadSize", 0..=i64::MAX);
+        /// Ours: its replica count was lowered under a master that removes replicas. The partitions of other
+        /// volumes keep what they have beyond the count.
+        removes_replicas: bool = "RemovesReplicas", unless std::ops::Not::not;
     }
 }
 

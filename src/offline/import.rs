@@ -11,7 +11,6 @@ mod unsupported;
 
 use crate::env::storage::{Pair, each_piece, piece_after};
 use crate::env::{Batch, Durability, Store, StoreError, View};
-use crate::features::hooks::unreadable_parts;
 use crate::ids::Index;
 use crate::model::own::Handover;
 use crate::model::{Autopilot, Key, Record, key};
@@ -137,9 +136,8 @@ pub fn examine(source: &dyn View, cluster: &str) -> Result<Findings, ImportError
     {
         return Err(ImportError::OtherCluster { found: found.clone(), wanted: cluster.to_owned() });
     }
-    let records = state.unreadable.iter().map(|(key, bad)| (key.clone(), bad.reason.clone()));
-    let parts = unreadable_parts(&state).into_iter().map(|(key, why)| (key.into_bytes(), why));
-    let unreadable = Vec::from_iter(records.chain(parts));
+    let unreadable =
+        Vec::from_iter(state.unreadable.iter().map(|(key, bad)| (key.clone(), bad.reason.clone())));
     for key in unreadable.iter().filter_map(|(key, _)| Key::parse(std::str::from_utf8(key).ok()?)) {
         let kind = kind(&key);
         if let Some(count) = kinds.get_mut(&kind) {
@@ -210,7 +208,7 @@ pub fn stand_by(
     let stored = source.get(Key::Autopilot.to_string().as_bytes())?;
     let mut record =
         stored.and_then(|it| Autopilot::decode(&Key::Autopilot, &it).ok()).unwrap_or_default();
-    record.extra.set_part(&Handover { is_unconfirmed: true, go_masters });
+    record.handover = Handover { is_unconfirmed: true, go_masters };
     done.put(record.key(), record.encode());
     Ok(())
 }

@@ -11,7 +11,6 @@ mod tests;
 mod volumes;
 
 pub use super::unrecorded::former_id;
-pub use running_id::RunningId;
 pub use running_id::with_wrong_id;
 pub use sightings::{Group, Sighting};
 pub use volumes::{Decision, Doubt};

@@ -6,18 +6,14 @@
 
 use crate::cluster::Cluster;
 use crate::copies::is_complete;
-use crate::corrupt::Corrupt;
-use crate::ids::PartitionId;
-use crate::model::record::Extension;
-use crate::model::{DataPartition, Leftover, Move, PartitionKind, Phase};
-use crate::moves::gate::Proof;
+use crate::model::{
+    Backup, Backups, DataPartition, Leftover, Move, PartitionKind, Phase, Retention,
+};
 use crate::moves::settling::ON_SLOW_DISK_AFTER;
 use crate::mutants::mutant;
-use crate::overdue::Overdue;
 use crate::partition::live_hosts;
 use crate::state::State;
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 pub const HELD_FOR: Duration = Duration::from_secs(200 * 365 * 86_400);
@@ -26,158 +22,92 @@ const DISK_PARTS: u64 = 100;
 /// A restart so shortly before a removal may not have been reported.
 const UNREPORTED_SECS: i64 = 20;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Retention {
-    /// Until the partition is complete, scrubbed and without findings.
-    #[default]
-    UntilProven,
-    /// No scrub can show what only this replica had: until the cluster's `dpBackupTimeout`.
-    UntilTimeout,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct Backup {
-    pub partition: PartitionId,
-    pub disk: String,
-    pub bytes: u64,
-    /// When the replica was removed, unix seconds.
-    pub since: i64,
-    pub retention: Retention,
-    /// It only waits for the other backups on its disk.
-    pub is_released: bool,
-}
-
-/// Part of a leftover: the backup that it is to become.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-pub struct Undoable(pub Option<Backup>);
-
-impl Extension for Undoable {
-    const NAME: &'static str = "undoable";
-}
-
-impl Undoable {
-    /// `dp` still has the replica.
-    pub fn mark(left: &mut Leftover, dp: &DataPartition, retention: Retention, bytes: u64) {
-        let Leftover { partition, since, .. } = *left;
-        let backup = |disk: &str| Backup {
-            partition,
-            disk: disk.to_owned(),
-            bytes,
-            since,
-            retention,
-            is_released: false,
-        };
-        left.force = true;
-        left.extra.set_part(&Self(dp.disk_on(&left.addr).map(backup)));
-    }
-}
-
-/// Part of the scrubber's record: by node.
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Backups(pub BTreeMap<String, Vec<Backup>>);
-
-impl Extension for Backups {
-    const NAME: &'static str = "backups";
-    const ITEM_KEYS: &'static [&'static str] = &["partition", "since"];
-}
-
-/// Part of the scrubber's record: when the last restore of the masters ended, unix seconds.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-pub struct RestoredAt(pub Option<i64>);
-
-impl Extension for RestoredAt {
-    const NAME: &'static str = "restored-at";
-}
-
-impl RestoredAt {
-    pub(crate) fn of(state: &State) -> Option<i64> {
-        state.scrub.as_ref().and_then(|it| it.extra.part::<Self>().0)
-    }
+/// Has the leftover become a backup. `dp` still has the replica.
+pub fn keep(left: &mut Leftover, dp: &DataPartition, retention: Retention, bytes: u64) {
+    let Leftover { partition, since, .. } = *left;
+    let backup = |disk: &str| Backup {
+        partition,
+        disk: disk.to_owned(),
+        bytes,
+        since,
+        retention,
+        is_released: false,
+    };
+    left.force = true;
+    left.backup = dp.disk_on(&left.addr).map(backup);
 }
 
 /// After a restore, any node may have a needed backup that the records lack.
 pub fn are_all_held(state: &State, wall_secs: i64) -> bool {
-    let ended = RestoredAt::of(state);
+    let ended = state.scrubber().restored_at;
     let timeout = state.settings.effective_dp_backup_time_out().as_secs();
     (state.restored.is_some() || ended.is_some_and(|at| at.abs_diff(wall_secs) < timeout))
         && !mutant!("a restore forgets backups")
 }
 
-impl Backup {
-    /// What all hosts have lost with their power leaves no difference to find.
-    fn have_all_restarted(&self, cluster: &Cluster<'_>) -> bool {
-        let has_restarted =
-            |host: &String| cluster.data_node(host).start_time > self.since - UNREPORTED_SECS;
-        let (state, id) = (cluster.state, self.partition);
-        // The target of a later move has only what they have.
-        let mv = state.moves.get(&(PartitionKind::Data, id));
-        let copy = mv.and_then(|it| it.unverified());
-        state.data_partitions.get(&id).is_some_and(|dp| {
-            dp.hosts.iter().filter(|it| Some(it.as_str()) != copy).all(has_restarted)
-        })
-    }
+/// What all hosts have lost with their power leaves no difference to find.
+fn have_all_restarted(cluster: &Cluster<'_>, backup: &Backup) -> bool {
+    let has_restarted =
+        |host: &String| cluster.data_node(host).start_time > backup.since - UNREPORTED_SECS;
+    let (state, id) = (cluster.state, backup.partition);
+    // The target of a later move has only what they have.
+    let mv = state.moves.get(&(PartitionKind::Data, id));
+    let copy = mv.and_then(|it| it.unverified());
+    state
+        .data_partitions
+        .get(&id)
+        .is_some_and(|dp| dp.hosts.iter().filter(|it| Some(it.as_str()) != copy).all(has_restarted))
+}
 
-    pub fn is_needed(&self, cluster: &Cluster<'_>, overdue: &Overdue, corrupt: &Corrupt) -> bool {
-        let (state, id) = (cluster.state, self.partition);
-        let Some(dp) = state.data_partitions.get(&id).filter(|_| !self.is_released) else {
-            return false;
-        };
-        let age =
-            Duration::from_secs(cluster.wall_secs.saturating_sub(self.since).max(0).unsigned_abs());
-        let mut sound = live_hosts(cluster, &**dp);
-        sound.retain(|host| is_complete(state, (PartitionKind::Data, id), host));
-        let is_unproven = self.retention == Retention::UntilTimeout
-            || sound.len() < dp.hosts.len()
-            || state
-                .moves
-                .get(&(PartitionKind::Data, id))
-                .is_some_and(|_| sound.len() < dp.replica_num.into())
-            || state.damage.contains_key(&id)
-            || corrupt.0.contains_key(&id.0)
-            || overdue.due(dp).is_some()
-            || self.have_all_restarted(cluster);
-        age < ON_SLOW_DISK_AFTER
-            || (age < state.settings.effective_dp_backup_time_out() && is_unproven)
+pub fn is_needed(cluster: &Cluster<'_>, backup: &Backup) -> bool {
+    let (state, id) = (cluster.state, backup.partition);
+    let Some(dp) = state.data_partitions.get(&id).filter(|_| !backup.is_released) else {
+        return false;
+    };
+    let age =
+        Duration::from_secs(cluster.wall_secs.saturating_sub(backup.since).max(0).unsigned_abs());
+    let mut sound = live_hosts(cluster, &**dp);
+    sound.retain(|host| is_complete(state, (PartitionKind::Data, id), host));
+    let is_unproven = backup.retention == Retention::UntilTimeout
+        || sound.len() < dp.hosts.len()
+        || state
+            .moves
+            .get(&(PartitionKind::Data, id))
+            .is_some_and(|_| sound.len() < dp.replica_num.into())
+        || state.damage.contains_key(&id)
+        || state.scrubber().corrupt.0.contains_key(&id.0)
+        || state.scrubber().overdue.due(dp).is_some()
+        || have_all_restarted(cluster, backup);
+    age < ON_SLOW_DISK_AFTER || (age < state.settings.effective_dp_backup_time_out() && is_unproven)
+}
+
+/// Marks those that are no longer needed, and forgets the nodes that have left the cluster.
+pub fn release(cluster: &Cluster<'_>, backups: &mut Backups) {
+    backups
+        .0
+        .retain(|addr, all| !all.is_empty() && cluster.state.data_node_by_addr(addr).is_some());
+    for backup in backups.0.values_mut().flatten() {
+        // A later copy inherits that loss, and its node shows no restart.
+        if have_all_restarted(cluster, backup) {
+            backup.retention = Retention::UntilTimeout;
+        }
+        backup.is_released = !is_needed(cluster, backup);
     }
 }
 
-impl Backups {
-    pub fn of(state: &State) -> Self {
-        state.scrub.as_ref().map(|it| it.extra.part()).unwrap_or_default()
-    }
-
-    /// No scrub can prove the partition any more.
-    pub fn hold_until_timeout(&mut self, id: PartitionId) {
-        for backup in self.0.values_mut().flatten().filter(|it| it.partition == id) {
-            backup.retention = Retention::UntilTimeout;
-        }
-    }
-
-    /// Marks those that are no longer needed, and forgets the nodes that have left the cluster.
-    pub fn release(&mut self, cluster: &Cluster<'_>) {
-        let (overdue, corrupt) = (Overdue::of(cluster.state), Corrupt::of(cluster.state));
-        self.0
-            .retain(|addr, all| !all.is_empty() && cluster.state.data_node_by_addr(addr).is_some());
-        for backup in self.0.values_mut().flatten() {
-            // A later copy inherits that loss, and its node shows no restart.
-            if backup.have_all_restarted(cluster) {
-                backup.retention = Retention::UntilTimeout;
-            }
-            backup.is_released = !backup.is_needed(cluster, &overdue, &corrupt);
-        }
-    }
-
-    /// The nodes and disks on which no backup is needed, or about to be made.
-    pub fn deletable(&self, state: &State) -> BTreeSet<(String, String)> {
-        let all = self.0.iter().flat_map(|(addr, all)| all.iter().map(move |it| (addr, it)));
-        let disks = |is_released: bool| -> BTreeSet<(String, String)> {
-            let those = all.clone().filter(|(_, it)| it.is_released == is_released);
-            those.map(|(addr, it)| (addr.clone(), it.disk.clone())).collect()
-        };
-        &(&disks(true) - &disks(false)) - &upcoming(state)
-    }
+/// The nodes and disks on which no backup is needed, or about to be made.
+pub fn deletable(state: &State) -> BTreeSet<(String, String)> {
+    let all = state
+        .scrubber()
+        .backups
+        .0
+        .iter()
+        .flat_map(|(addr, all)| all.iter().map(move |it| (addr, it)));
+    let disks = |is_released: bool| -> BTreeSet<(String, String)> {
+        let those = all.clone().filter(|(_, it)| it.is_released == is_released);
+        those.map(|(addr, it)| (addr.clone(), it.disk.clone())).collect()
+    };
+    &(&disks(true) - &disks(false)) - &upcoming(state)
 }
 
 fn old_disk<'a>(state: &'a State, mv: &Move) -> Option<&'a str> {
@@ -190,23 +120,21 @@ fn old_disk<'a>(state: &'a State, mv: &Move) -> Option<&'a str> {
 
 /// The nodes and disks that may get a backup within a minute.
 fn upcoming(state: &State) -> BTreeSet<(String, String)> {
-    let moves = state
-        .moves
-        .values()
-        .filter(|mv| mv.phase == Phase::Leaving || mv.extra.part::<Proof>().may_be_unsynced);
+    let moves =
+        state.moves.values().filter(|mv| mv.phase == Phase::Leaving || mv.proof.may_be_unsynced);
     let moves = moves.filter_map(|mv| Some((mv.from.clone(), old_disk(state, mv)?.to_owned())));
     let left = state
         .leftovers
         .values()
-        .filter_map(|it| Some((it.addr.clone(), it.extra.part::<Undoable>().0?.disk)));
+        .filter_map(|it| Some((it.addr.clone(), it.backup.as_ref()?.disk.clone())));
     moves.chain(left).collect()
 }
 
 /// The nodes that must not delete backups by themselves.
 pub fn holders(state: &State) -> BTreeSet<String> {
     let needed =
-        Backups::of(state).0.into_iter().filter(|(_, all)| all.iter().any(|it| !it.is_released));
-    needed.map(|it| it.0).chain(upcoming(state).into_iter().map(|it| it.0)).collect()
+        state.scrubber().backups.0.iter().filter(|(_, all)| all.iter().any(|it| !it.is_released));
+    needed.map(|(addr, _)| addr.clone()).chain(upcoming(state).into_iter().map(|it| it.0)).collect()
 }
 
 /// Whether the disk of the move's old replica has room for its backup.
@@ -214,12 +142,12 @@ pub fn has_room(cluster: &Cluster<'_>, mv: &Move) -> bool {
     let (state, disk) = (cluster.state, old_disk(cluster.state, mv));
     let stats = &cluster.data_node(&mv.from).disk_stats;
     let Some(stat) = stats.iter().find(|it| Some(&*it.disk_path) == disk) else { return true };
-    let kept = Backups::of(state).0.remove(&mv.from).unwrap_or_default();
-    let kept = kept.iter().filter(|it| it.disk == stat.disk_path).map(|it| it.bytes);
+    let kept = state.scrubber().backups.0.get(&mv.from).into_iter().flatten();
+    let kept = kept.filter(|it| it.disk == stat.disk_path).map(|it| it.bytes);
     let coming = state.moves.values().filter(|it| {
         it.from == mv.from
             && old_disk(state, it) == disk
-            && (it.number == mv.number || it.extra.part::<Proof>().may_be_unsynced)
+            && (it.number == mv.number || it.proof.may_be_unsynced)
     });
     kept.chain(coming.map(|it| it.transfer.bytes_copied)).fold(0, u64::saturating_add)
         <= stat.total / DISK_PARTS
@@ -258,9 +186,9 @@ mod tests {
             if are_up {
                 world.hear_data_partitions(&[&dp]);
             }
-            backups.release(&world.view());
-            let disks =
-                String::from_iter(backups.deletable(&world.state).into_iter().map(|it| it.1));
+            release(&world.view(), &mut backups);
+            world.put(crate::model::Scrub { backups: backups.clone(), ..Default::default() });
+            let disks = String::from_iter(deletable(&world.state).into_iter().map(|it| it.1));
             assert_eq!(disks, expected, "{secs}");
         }
     }

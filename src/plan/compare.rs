@@ -5,11 +5,9 @@
 //! it, which the others apply too. A byte that differs in the same way in every round, with all
 //! replicas caught up in between, is a real difference.
 
+use crate::limits::PAGE;
 use crate::wire::request::Extent;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// Differences are told for each page, bytes.
-pub const PAGE: usize = 4_096;
 
 /// The bytes of a range that are not settled yet.
 pub struct Suspects {

@@ -4,20 +4,17 @@ use crate::cluster::Cluster;
 use crate::fence;
 use crate::ids::PartitionId;
 use crate::life::Life;
-use crate::model::record::Extension;
 use crate::model::{
-    DataPartition, Ending, Finding, FindingKind, InternedList, Move, PartitionKey, PartitionKind,
-    PastMove, Phase, Task,
+    DataPartition, Displaced, Ending, Finding, FindingKind, InternedList, Move, PartitionKey,
+    PartitionKind, PastMove, Phase, Task,
 };
 use crate::moves::gate::has_heir;
 use crate::moves::movable::left_at;
-use crate::moves::precedence::Displaced;
 use crate::mutants::mutant;
 use crate::partition::life;
 use crate::reports::Reports;
 use crate::state::State;
 use crate::writes::new_for_secs;
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// Every client and meta node has fetched the hosts of a partition again by then, seconds.
@@ -176,19 +173,6 @@ pub fn hides_replica(state: &State, dp: &DataPartition) -> bool {
         && dp.hosts.iter().any(|it| is_hidden(state, dp, it))
 }
 
-/// Marks a move whose old replica clients may not know. It cannot refuse their appends after the move.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-pub struct HiddenSource(pub bool);
-
-impl Extension for HiddenSource {
-    const NAME: &'static str = "hidden-source";
-}
-
-/// The hosts that clients are told while all are up. They would read wrong bytes from an unverified or damaged replica.
-pub fn hosts_for_clients(state: &State, dp: &DataPartition) -> InternedList<String> {
-    hosts_without(state, dp, |host| is_hidden(state, dp, host))
-}
-
 /// The same by what is up now, with the fence if there is one.
 pub fn hosts_in_view(cluster: &Cluster<'_>, dp: &DataPartition) -> InternedList<String> {
     let hosts = hosts_without(cluster.state, dp, |host| is_withheld(cluster, dp, host));
@@ -222,7 +206,7 @@ pub fn gains_replica(state: &State, id: PartitionId) -> bool {
 pub(crate) fn pauses_appends(past: &PastMove) -> bool {
     past.last.transfer.evidence.is_some()
         && ((past.last.task, past.ending) != (Task::Relay, Ending::Done)
-            || past.last.extra.part::<HiddenSource>().0)
+            || past.last.has_hidden_source)
 }
 
 /// When the last move that gave the partition a replica ended, unix seconds. Moves whose old replica
@@ -312,7 +296,7 @@ mod tests {
             let (step, at) = ("old has left".to_owned(), world.wall() - secs_ago);
             let steps = vec![StepTaken { step, at, error: String::new() }];
             let queued = Move { number: 1, from: "old".into(), steps, ..Move::default() };
-            mv.extra.set_part(&Displaced { mv: queued, ..Displaced::default() });
+            mv.displaced = Some(Box::new(Displaced { mv: queued, ..Displaced::default() }));
             assert_eq!(known_for_secs(&world.view(), &mv) > 0, is_known, "{secs_ago} s");
         }
     }
@@ -324,7 +308,7 @@ mod tests {
         for (secs_ago, is_known) in [(5, true), (600, false)] {
             let asked = world.wall() - secs_ago;
             let adopted = Move { number: 1, from: "old".into(), asked, ..Move::default() };
-            mv.extra.set_part(&Displaced { mv: adopted, ..Displaced::default() });
+            mv.displaced = Some(Box::new(Displaced { mv: adopted, ..Displaced::default() }));
             assert_eq!(known_for_secs(&world.view(), &mv) > 0, is_known, "{secs_ago} s");
         }
     }

@@ -11,13 +11,11 @@ use crate::capability::REPAIRING_FLAG;
 use crate::cluster::Cluster;
 use crate::copies::{VIEWS_RENEWED_SECS, hides_replica, renewal_secs};
 use crate::local_clients;
-use crate::model::record::Extension;
-use crate::model::{DataPartition, Extra, InternedList, Move, PartitionKind, Phase};
+use crate::model::{DataPartition, InternedList, Move, PartitionKind, Phase};
 use crate::moves::allowed::is_healthy;
 use crate::mutants::mutant;
 use crate::reports::Reports;
 use crate::state::State;
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// Linux refuses a TCP connection to the broadcast address at once, without sending a packet.
@@ -26,32 +24,6 @@ pub const ADDRESS: &str = "255.255.255.255:1";
 /// Why an attempt fails beside an open file.
 pub const APPENDS_CONTINUE: &str =
     "a client keeps appending to an open file, which nodes older than v3.5.2 cannot refuse";
-
-/// Part of a data move, or of the findings of a partition. It outlasts an upgrade of the nodes, which would
-/// not set their flag.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct Fence {
-    pub is_on: bool,
-    /// It was turned on without an old replica that could refuse the senders that do not know it yet.
-    pub is_late: bool,
-    /// An attempt of the move has failed with [`APPENDS_CONTINUE`].
-    pub is_bypassed: bool,
-}
-
-impl Extension for Fence {
-    const NAME: &'static str = "fence";
-}
-
-impl Fence {
-    pub fn of(mv: &Move) -> Self {
-        mv.extra.part()
-    }
-
-    pub fn turn_on(extra: &mut Extra) {
-        extra.edit(|it: &mut Self| it.is_on = true);
-    }
-}
 
 /// One of these nodes has no repairing flag.
 pub fn is_needed(reports: &Reports, nodes: impl IntoIterator<Item = impl AsRef<str>>) -> bool {
@@ -63,9 +35,9 @@ pub fn prepare(cluster: &Cluster<'_>, mv: &mut Move, to: &str) {
     let dp = cluster.state.data_partitions.get(&mv.partition);
     let Some(dp) = dp.filter(|_| mv.kind == PartitionKind::Data && !mv.restores()) else { return };
     if is_needed(cluster.reports, dp.hosts.iter().map(String::as_str).chain([to])) {
-        let is_late = !Fence::of(mv).is_on && !dp.has_host(&mv.from);
-        mv.extra.edit(|it: &mut Fence| it.is_late |= is_late);
-        Fence::turn_on(&mut mv.extra);
+        let is_late = !mv.fence.is_on && !dp.has_host(&mv.from);
+        mv.fence.is_late |= is_late;
+        mv.fence.is_on = true;
     }
 }
 
@@ -76,7 +48,7 @@ pub fn is_fenced(state: &State, dp: &DataPartition) -> bool {
     // that it opens with them. A move that restarts without priming keeps its fence too, and need not wait again.
     let is_gaining = |mv: &Move| {
         (mv.phase != Phase::Waiting || !dp.has_host(&mv.from) || mv.transfer.skips_priming)
-            && Fence::of(mv).is_on
+            && mv.fence.is_on
     };
     (state.moves.get(&(PartitionKind::Data, id)).is_some_and(|mv| is_gaining(mv))
         || hides_replica_behind_fence(state, dp))
@@ -85,8 +57,7 @@ pub fn is_fenced(state: &State, dp: &DataPartition) -> bool {
 
 /// Then the repairing flag is not needed for that.
 pub fn hides_replica_behind_fence(state: &State, dp: &DataPartition) -> bool {
-    let for_damage =
-        || state.damage.get(&dp.partition_id).is_some_and(|it| it.extra.part::<Fence>().is_on);
+    let for_damage = || state.damage.get(&dp.partition_id).is_some_and(|it| it.fence.is_on);
     hides_replica(state, dp) && (dp.stale.as_ref().is_some_and(|it| it.is_fenced) || for_damage())
 }
 
@@ -110,7 +81,7 @@ pub fn around(hosts: &[String]) -> InternedList<String> {
 /// its old hosts through one refresh, so it needs as long as a meta node. Once the old replica has left, it
 /// refuses those senders.
 pub fn wait_secs(state: &State, mv: &Move) -> i64 {
-    let (dp, fence) = (state.data_partitions.get(&mv.partition), Fence::of(mv));
+    let (dp, fence) = (state.data_partitions.get(&mv.partition), mv.fence);
     let waits = mv.phase == Phase::Priming
         && fence.is_on
         && !mv.transfer.skips_priming
@@ -128,7 +99,7 @@ pub fn secs_left(cluster: &Cluster<'_>, mv: &Move, lasted: Duration) -> u64 {
 /// The old replica has to leave before its replacement is added, because only that closes the open file. Two
 /// healthy replicas stay. No duty is urgent enough for that.
 pub fn must_leave_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
-    Fence::of(mv).is_bypassed
+    mv.fence.is_bypassed
         && mv.duty.is_none()
         && !dp.has_special_replica_num()
         && dp.hosts.len() >= usize::from(dp.replica_num)

@@ -35,7 +35,6 @@ pub mod cluster;
 pub mod compare;
 pub mod confirmed;
 pub mod copies;
-pub mod corrupt;
 pub mod data_partition;
 pub mod eligibility;
 pub mod empty_partitions;
@@ -68,7 +67,6 @@ pub mod reading;
 pub mod reports;
 pub mod rules;
 pub mod safeguards;
-pub mod slow;
 #[cfg(test)]
 mod small_worlds;
 pub mod statistics;

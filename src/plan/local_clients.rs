@@ -8,30 +8,19 @@
 use crate::cluster::Cluster;
 use crate::copies::hides_replica;
 use crate::model::DataPartition;
-use crate::model::record::Extension;
 use crate::mutants::mutant;
 use crate::partition::live_hosts;
 use crate::state::State;
 use crate::volume::Facts;
 use crate::waits::Reason;
 use crate::writes::{Budgets, takes_new_data};
-use serde::{Deserialize, Serialize};
 
 const FASTEST_SELECTOR: &str = "kfaster";
 const STORED_EVERY_SECS: u64 = 3_600;
 const REMEMBERED_SECS: u64 = 86_400;
 
-/// Part of the autopilot's record: when such a client was last seen, unix seconds. It holds for all volumes and machines,
-/// because a scheduler can start the next one anywhere.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-pub struct LastSeen(pub Option<i64>);
-
-impl Extension for LastSeen {
-    const NAME: &'static str = "local-clients";
-}
-
 fn is_seen_within(state: &State, secs: u64, wall_secs: i64) -> bool {
-    let seen = state.autopilot.as_ref().and_then(|it| it.extra.part::<LastSeen>().0);
+    let seen = state.autopilot.as_ref().and_then(|it| it.local_client_seen);
     seen.is_some_and(|at| at.abs_diff(wall_secs) < secs)
 }
 

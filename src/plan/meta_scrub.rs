@@ -1,86 +1,43 @@
 //! What scrubs have found in meta partitions, and when the counts of replicas differ.
 
 use crate::ids::PartitionId;
-use crate::model::record::Extension;
-use crate::model::{Divergence, MetaPartition, ScrubRun};
+use crate::model::{Divergence, MetaFinding, MetaPartition, MetaScrubs, ScrubRun};
 use crate::state::State;
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Partitions whose findings are kept.
 const FINDINGS_MAX: usize = 100;
 
-/// Part of the scrubber's record.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct MetaScrubs {
-    /// By the number of the run.
-    pub runs: BTreeMap<u64, MetaRun>,
-    findings: Vec<MetaFinding>,
+/// Of all partitions, or of those that a run covers.
+pub fn findings(state: &State, scrubs: &MetaScrubs, run: Option<&ScrubRun>) -> Vec<MetaFinding> {
+    let is_covered = |it: &&MetaFinding| {
+        state
+            .meta_partitions
+            .get(&it.partition)
+            .is_some_and(|mp| run.is_none_or(|run| covers(run, mp)))
+    };
+    scrubs.findings.iter().filter(is_covered).cloned().collect()
 }
 
-impl Extension for MetaScrubs {
-    const NAME: &'static str = "meta";
-    const ITEM_KEYS: &'static [&'static str] = &["PartitionID"];
-}
-
-/// A run turns to meta partitions after its data partitions.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
-pub struct MetaRun {
-    pub next: PartitionId,
-    pub compared: u64,
-    pub skipped: u64,
-    pub last_skip: String,
-}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub struct MetaFinding {
-    #[serde(rename = "PartitionID")]
-    pub partition: PartitionId,
-    pub text: String,
-    /// Unix seconds.
-    pub since: i64,
-}
-
-impl MetaScrubs {
-    pub fn of(state: &State) -> Self {
-        state.scrub.as_ref().map(|it| it.extra.part()).unwrap_or_default()
-    }
-
-    /// Of all partitions, or of those that a run covers.
-    pub fn findings(&self, state: &State, run: Option<&ScrubRun>) -> Vec<MetaFinding> {
-        let is_covered = |it: &&MetaFinding| {
-            state
-                .meta_partitions
-                .get(&it.partition)
-                .is_some_and(|mp| run.is_none_or(|run| covers(run, mp)))
-        };
-        self.findings.iter().filter(is_covered).cloned().collect()
-    }
-
-    /// A finding stays until a scrub finds the replicas equal.
-    pub fn note(
-        &mut self,
-        state: &State,
-        partition: PartitionId,
-        found: Option<String>,
-        wall_secs: i64,
-    ) {
-        let since = self
-            .findings
-            .iter()
-            .find(|it| it.partition == partition)
-            .map_or(wall_secs, |it| it.since);
-        self.findings.retain(|it| {
-            it.partition != partition && state.meta_partitions.contains_key(&it.partition)
-        });
-        self.findings.extend(found.map(|text| MetaFinding { partition, text, since }));
-        self.findings.drain(..self.findings.len().saturating_sub(FINDINGS_MAX));
-    }
+/// A finding stays until a scrub finds the replicas equal.
+pub fn note(
+    scrubs: &mut MetaScrubs,
+    state: &State,
+    partition: PartitionId,
+    found: Option<String>,
+    wall_secs: i64,
+) {
+    let since = scrubs
+        .findings
+        .iter()
+        .find(|it| it.partition == partition)
+        .map_or(wall_secs, |it| it.since);
+    scrubs.findings.retain(|it| {
+        it.partition != partition && state.meta_partitions.contains_key(&it.partition)
+    });
+    scrubs.findings.extend(found.map(|text| MetaFinding { partition, text, since }));
+    scrubs.findings.drain(..scrubs.findings.len().saturating_sub(FINDINGS_MAX));
 }
 
 fn covers(run: &ScrubRun, mp: &MetaPartition) -> bool {

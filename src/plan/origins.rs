@@ -5,9 +5,10 @@
 
 use crate::copies::is_inherited;
 use crate::limits;
-use crate::model::{DataPartition, Ending, PartitionKind, Task};
+use crate::model::own::overdue::Restart;
+use crate::model::{DataPartition, Ending, Overdue, PartitionKind, Task};
 use crate::mutants::mutant;
-use crate::overdue::{Overdue, Restart, SAFE_AFTER_SECS, has_copied};
+use crate::overdue::{SAFE_AFTER_SECS, has_copied};
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 

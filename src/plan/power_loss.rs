@@ -1,12 +1,9 @@
 //! The power cuts that probes have found traces of. Nodes can lose writes from shortly before one, under any master.
 
 use crate::cluster::Cluster;
-use crate::model::record::Extension;
-use crate::model::{PartitionKey, PartitionKind};
-use crate::overdue::{Overdue, SAFE_AFTER_SECS};
+use crate::model::{PartitionKey, PartitionKind, PowerLoss};
+use crate::overdue::SAFE_AFTER_SECS;
 use crate::state::State;
-use rangemap::RangeSet;
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// `health` reports a power cut for so long after its last trace was found, seconds.
@@ -15,52 +12,35 @@ const REPORTED_FOR_SECS: u64 = 24 * 3_600;
 const DATED_WITHIN_SECS: u64 = 600;
 const RANGES_MAX: usize = 1_024;
 
-/// Part of the scrubber's record. Cuts within a day of each other count as one.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct PowerLoss {
-    /// Earlier writes were on disk, unix seconds. `None`: unknown.
-    pub since: Option<i64>,
-    /// Later overwrites were not skipped.
-    pub until: i64,
-    /// The data partitions whose raft logs have lost entries, as far as they have room.
-    pub partitions: RangeSet<u64>,
-    pub meta_partitions: RangeSet<u64>,
+/// The power cut that `health` reports.
+pub fn recent(state: &State, wall_secs: i64) -> Option<&PowerLoss> {
+    let loss = &state.scrubber().power_loss;
+    (*loss != PowerLoss::default() && loss.until.abs_diff(wall_secs) < REPORTED_FOR_SECS)
+        .then_some(loss)
 }
 
-impl Extension for PowerLoss {
-    const NAME: &'static str = "power-loss";
+pub fn is_close_to(loss: &PowerLoss, wall_secs: i64) -> bool {
+    loss.until.abs_diff(wall_secs) < DATED_WITHIN_SECS
 }
 
-impl PowerLoss {
-    pub fn of(state: &State, wall_secs: i64) -> Option<Self> {
-        let it: Self = state.scrub.as_ref()?.extra.part();
-        (it != Self::default() && it.until.abs_diff(wall_secs) < REPORTED_FOR_SECS).then_some(it)
+/// The record with these further partitions, if that changes it.
+pub fn updated(cluster: &Cluster<'_>, found: &[PartitionKey]) -> Option<PowerLoss> {
+    let Cluster { state, wall_secs, .. } = *cluster;
+    let before = recent(state, wall_secs).cloned().unwrap_or_default();
+    let mut it = before.clone();
+    for (kind, id) in found {
+        let all = match kind {
+            PartitionKind::Data => &mut it.partitions,
+            PartitionKind::Meta => &mut it.meta_partitions,
+        };
+        all.extend((all.len() < RANGES_MAX).then_some(id.0..id.0 + 1));
+        it.until = wall_secs;
     }
-
-    pub fn is_close_to(&self, wall_secs: i64) -> bool {
-        self.until.abs_diff(wall_secs) < DATED_WITHIN_SECS
+    if it != PowerLoss::default() && is_close_to(&it, wall_secs) {
+        let of_meta = found.iter().filter_map(|key| meta_at_risk_since(cluster, *key));
+        it.since = of_meta.chain(it.since).chain(state.scrubber().overdue.at_risk_since()).min();
     }
-
-    /// The record with these further partitions, if that changes it.
-    pub fn updated(cluster: &Cluster<'_>, found: &[PartitionKey]) -> Option<Self> {
-        let Cluster { state, wall_secs, .. } = *cluster;
-        let before = Self::of(state, wall_secs).unwrap_or_default();
-        let mut it = before.clone();
-        for (kind, id) in found {
-            let all = match kind {
-                PartitionKind::Data => &mut it.partitions,
-                PartitionKind::Meta => &mut it.meta_partitions,
-            };
-            all.extend((all.len() < RANGES_MAX).then_some(id.0..id.0 + 1));
-            it.until = wall_secs;
-        }
-        if it != Self::default() && it.is_close_to(wall_secs) {
-            let of_meta = found.iter().filter_map(|key| meta_at_risk_since(cluster, *key));
-            it.since = of_meta.chain(it.since).chain(Overdue::of(state).at_risk_since()).min();
-        }
-        (it != before).then_some(it)
-    }
+    (it != before).then_some(it)
 }
 
 /// No record has the restarts of meta nodes. So only a leader that has stayed up can date them.

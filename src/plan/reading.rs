@@ -1,43 +1,7 @@
-//! How masters read replicas to compare them: the settings that came after
-//! [`ScrubSettings`](crate::model::ScrubSettings), and the limits that follow from both.
+//! Keeps the reads that compare replicas within their bandwidth limits.
 
-use crate::model::record::Extension;
-use crate::state::State;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
-
-/// Part of the scrubber's record.
-#[derive(Clone, PartialEq, Serialize, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct Reading {
-    /// MiB/s that one master reads. The default leaves a third of 1 Gbit/s to raft and reports.
-    pub master_mib: u64,
-    /// MiB/s that a scrub reads from one disk through a verifier.
-    pub scrub_disk_mib: u64,
-    /// The `prof` port of meta nodes; 0: their contents are not compared.
-    pub meta_http_port: u16,
-    /// 0: verifiers are not used.
-    pub verifier_port: u16,
-    pub verifier_key: String,
-}
-
-impl Default for Reading {
-    fn default() -> Self {
-        let (meta_http_port, verifier_port, verifier_key) = Default::default();
-        Self { master_mib: 80, scrub_disk_mib: 15, meta_http_port, verifier_port, verifier_key }
-    }
-}
-
-impl Extension for Reading {
-    const NAME: &'static str = "reading";
-}
-
-impl Reading {
-    pub fn of(state: &State) -> Self {
-        state.scrub.as_ref().map(|it| it.extra.part()).unwrap_or_default()
-    }
-}
 
 /// Bandwidth limits, each a queue. A read is charged before it begins, so waiting reads never start together.
 pub struct Pace<K>(BTreeMap<K, Duration>);

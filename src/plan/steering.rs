@@ -5,10 +5,10 @@
 
 use crate::cluster::Cluster;
 use crate::data_partition;
+use crate::model::own::slow::Steering;
 use crate::model::{DataPartition, MediaType, PartitionStatus, Volume};
 use crate::mutants::mutant;
 use crate::placement::{Demand, Selectors, choose_for};
-use crate::slow::Steering;
 use crate::volume::{Facts, is_writable_soon};
 
 /// Writes are steered only while a volume has this many other writable partitions of the medium.

@@ -2,7 +2,6 @@
 
 use super::eligibility::Facts;
 use super::liveness::Liveness;
-use super::placement::Fit;
 use super::reports::{DataNodeReport, MetaNodeReport};
 use super::rules::Rules;
 use crate::ids::NodeId;
@@ -82,26 +81,6 @@ pub fn data_node_can_allocate(
         && report.total_partition_size <= promised
 }
 
-/// Whether placement may use the data node.
-pub fn data_node_fit(
-    node: &DataNode,
-    report: Option<&DataNodeReport>,
-    liveness: Liveness,
-    rules: &Rules,
-) -> Fit {
-    match (liveness, report) {
-        (Liveness::Unknown, _) if !node.rd_only && !data_node_offline(node) => Fit::Presumed,
-        (Liveness::Active, Some(report))
-            if data_node_writable(node, report, liveness)
-                && data_count_ok(node, report, rules)
-                && !has_other_id(&report.strays, node.id, &node.addr) =>
-        {
-            Fit::Yes
-        }
-        _ => Fit::No,
-    }
-}
-
 /// The node uses more of its memory than the threshold.
 pub fn meta_node_over_threshold(report: &MetaNodeReport, rules: &Rules) -> bool {
     report.ratio() > f64::from(rules.meta_threshold)
@@ -152,26 +131,6 @@ pub fn meta_node_can_allocate(
     rules: &Rules,
 ) -> bool {
     meta_node_writable(node, report, liveness, rules) && meta_count_ok(report, rules)
-}
-
-/// Whether placement may use the meta node.
-pub fn meta_node_fit(
-    node: &MetaNode,
-    report: Option<&MetaNodeReport>,
-    liveness: Liveness,
-    rules: &Rules,
-) -> Fit {
-    let leaving = report.is_some_and(|r| r.to_be_offline);
-    match (liveness, report) {
-        (Liveness::Unknown, _) if !node.rd_only && !leaving => Fit::Presumed,
-        (Liveness::Active, Some(report))
-            if meta_node_can_allocate(node, report, liveness, rules)
-                && !has_other_id(&report.strays, node.id, &node.addr) =>
-        {
-            Fit::Yes
-        }
-        _ => Fit::No,
-    }
 }
 
 /// Replicas without a record know their node by another id.
@@ -246,18 +205,5 @@ mod tests {
         let loose = Rules { meta_threshold: 1.0, ..Rules::default() };
         assert!(!writable(&with(99), &loose), "the reserve of one GiB stays");
         assert!(!writable(&MetaNodeReport::default(), &rules), "nothing known is no room");
-    }
-
-    #[test]
-    fn an_unheard_node_is_presumed_fit_unless_its_record_forbids_it() {
-        let rules = Rules::default();
-        let data_fit = |node: DataNode| data_node_fit(&node, None, Liveness::Unknown, &rules);
-        assert_eq!(data_fit(DataNode::default()), Fit::Presumed);
-        assert_eq!(data_fit(DataNode { rd_only: true, ..Default::default() }), Fit::No);
-        assert_eq!(data_fit(DataNode { to_be_offline: true, ..Default::default() }), Fit::No);
-        assert_eq!(data_node_fit(&DataNode::default(), None, Liveness::Inactive, &rules), Fit::No);
-        let meta_fit = |node: MetaNode| meta_node_fit(&node, None, Liveness::Unknown, &rules);
-        assert_eq!(meta_fit(MetaNode::default()), Fit::Presumed);
-        assert_eq!(meta_fit(MetaNode { rd_only: true, ..Default::default() }), Fit::No);
     }
 }

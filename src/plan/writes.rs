@@ -3,11 +3,9 @@
 //! A client of v3.5.3 writes only to its volume's storage class. It drops a partition in which it cannot create an
 //! extent, and learns of that one, of new ones and of new hosts at its next refresh.
 
-use crate::autopilot::Kept;
 use crate::changed::postponement;
 use crate::cluster::Cluster;
 use crate::copies::{VIEWS_RENEWED_SECS, ended_within, pauses_appends};
-use crate::fence::Fence;
 use crate::ids::{PartitionId, VolumeId};
 use crate::maintenance::approved_stops;
 use crate::model::{DataPartition, Duty, Move, PartitionKind, PastMove, Phase, Volume};
@@ -179,7 +177,7 @@ impl Budgets {
         let has_restart = state
             .autopilot
             .as_ref()
-            .is_some_and(|it| Kept::of(it).is_restart_planned(cluster.wall_secs));
+            .is_some_and(|it| it.healing.is_restart_planned(cluster.wall_secs));
         let stopping = approved_stops(state, cluster.wall_secs).map(|it| it.0.to_owned()).collect();
         let mut all = Self { has_restart, stopping, ..Self::default() };
         let counts = |mv: &Move| {
@@ -198,7 +196,7 @@ impl Budgets {
         let was_fenced = |mv: &&Arc<Move>| {
             mv.phase == Phase::Waiting
                 && mv.since.abs_diff(cluster.wall_secs) < short.unsigned_abs()
-                && Fence::of(mv).is_on
+                && mv.fence.is_on
         };
         for mv in state.moves.values().filter(was_fenced) {
             all.volumes.entry(mv.volume).or_default().partitions.insert(mv.partition);

@@ -5,7 +5,7 @@ use crate::ids::{Index, NodeId, NodeSetId, PartitionId, Term, VolumeId};
 use crate::model::{
     AccessKey, Acl, Admission, ApiLimits, Audited, Autopilot, BalancePlan, ClusterValue, Counter,
     CounterValue, CreateIntent, Damage, DataNode, DataPartition, DecommissionDisk, EmptyNode,
-    FlashEviction, FlashGroup, FlashNode, FlashTask, GroupVersion, Imported, LcConfiguration,
+    FlashEviction, FlashGroup, FlashNode, FlashTask, GroupVersion, Imported, Key, LcConfiguration,
     LcNode, LcResult, LcTask, Leftover, MetaNode, MetaPartition, Move, NodeSet, NodeSetGroup,
     PartitionKind, PastMove, Proof, Protection, QuietKind, Quota, Restored, Right, S3Limit,
     S3Nodes, Scrub, SettingChange, Silence, Survey, Tombstone, UidSpace, User, VersionList, Volume,
@@ -13,7 +13,7 @@ use crate::model::{
 };
 use bytes::Bytes;
 use imbl::OrdMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 /// The records of the cluster by kind and id.
 #[derive(Clone, Default, PartialEq)]
@@ -121,6 +121,32 @@ impl Contents {
     /// What all masters can read. Nothing of a later version may be stored.
     pub fn group_version(&self) -> u32 {
         self.version.as_ref().map_or(GroupVersion::FIRST, |it| it.version)
+    }
+
+    /// The scrubber's record, or its defaults.
+    pub fn scrubber(&self) -> &Scrub {
+        static DEFAULT: LazyLock<Scrub> = LazyLock::new(Scrub::default);
+        self.scrub.as_deref().unwrap_or(&DEFAULT)
+    }
+
+    /// The key of an unreadable record that a leader cannot do without, and the reason.
+    ///
+    /// Without the record of a move, a finding or an owed scrub, it could remove the only right replica.
+    /// Without the autopilot's, it would lift holds and limits. So a master neither starts nor leads then.
+    pub fn unreadable_safeguard(&self) -> Option<(String, String)> {
+        self.unreadable.iter().find_map(|(key, bad)| {
+            let key = std::str::from_utf8(key).ok()?;
+            let is_safeguard = matches!(
+                Key::parse(key)?,
+                Key::Autopilot
+                    | Key::Damage(_)
+                    | Key::Leftover(..)
+                    | Key::Move(..)
+                    | Key::PastMove(_)
+                    | Key::Scrub
+            );
+            is_safeguard.then(|| (key.to_owned(), bad.reason.clone()))
+        })
     }
 
     /// Replicas can be moved with verification, and scrubbed.

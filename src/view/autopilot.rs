@@ -2,10 +2,10 @@
 
 use super::units::age;
 use crate::limits::NODE_TIMEOUT;
-use crate::model::{Autopilot, Brake};
-use crate::plan::autopilot::{Cause, Obstacle, Status, explain};
+use crate::model::own::slow::{Mark, Steering};
+use crate::model::{Autopilot, Brake, Cause};
+use crate::plan::autopilot::{Status, explain};
 use crate::plan::cluster::Cluster;
-use crate::plan::slow::{Mark, Steering};
 use crate::plan::steering::OTHERS_MIN;
 use crate::plan::waits::Reason;
 
@@ -18,10 +18,6 @@ pub fn outage_text(record: &Autopilot, status: &Status, addr: &str) -> String {
 }
 
 /// Why a partition that needs a move has none yet.
-pub fn need_text(record: &Autopilot, status: &Status, need: (Cause, Option<Obstacle>)) -> String {
-    wait_text(need.0, &status.reason_of_need(record, need))
-}
-
 pub(crate) fn wait_text(cause: Cause, reason: &Reason) -> String {
     format!("autopilot ({}): {}; {reason}", cause.duty().text(), cause.text())
 }

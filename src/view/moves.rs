@@ -4,7 +4,7 @@
 use crate::go::GoTime;
 use crate::model::{Ending, Evidence, Move, PartitionKind, PastMove, Phase, Task};
 use crate::plan::cluster::Cluster;
-use crate::plan::moves::Wait;
+use crate::plan::waits::Reason;
 use serde::{Deserialize, Serialize};
 
 /// A move, under way or over.
@@ -85,7 +85,7 @@ pub struct AttemptView {
 
 impl MoveView {
     /// A move under way.
-    pub fn of(cluster: &Cluster<'_>, mv: &Move, wait: Option<&Wait>) -> Self {
+    pub fn of(cluster: &Cluster<'_>, mv: &Move, wait: Option<&Reason>) -> Self {
         let steps = mv.steps.iter().map(|step| StepView {
             step: step.step.clone(),
             time: GoTime::of_secs(step.at),
@@ -126,7 +126,7 @@ impl MoveView {
             since: GoTime::of_secs(mv.since),
             cancelled: mv.cancelled,
             progress: progress(cluster, mv),
-            waits_for: wait.map(|wait| wait.why.clone()).unwrap_or_default(),
+            waits_for: wait.map(Reason::to_string).unwrap_or_default(),
             failures: mv.failures,
             error: mv.error.clone(),
             steps: steps.collect(),

@@ -132,6 +132,8 @@ pub struct RightView {
     pub since: i64,
     pub by: String,
     pub is_over: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub relays_browsers: bool,
 }
 
 impl RightView {
@@ -145,11 +147,12 @@ impl RightView {
             since: right.since,
             by: right.by.clone(),
             is_over: !right.is_valid(now),
+            relays_browsers: right.relays_browsers,
         }
     }
 
     pub fn line(&self) -> String {
-        let Self { proof, name, role, volume, until, since, by, is_over } = self;
+        let Self { proof, name, role, volume, until, since, by, is_over, relays_browsers } = self;
         let volume = if volume.is_empty() { String::new() } else { format!(" of {volume}") };
         let until = match (until, is_over) {
             (0, _) => String::new(),
@@ -157,7 +160,8 @@ impl RightView {
             (at, true) => format!(", expired {}", GoTime::of_secs(*at)),
         };
         let since = GoTime::of_secs(*since);
-        format!("{proof} {name}: {role}{volume}{until}; granted {since} by {by}\n")
+        let relay = if *relays_browsers { "; relays browsers" } else { "" };
+        format!("{proof} {name}: {role}{volume}{until}; granted {since} by {by}{relay}\n")
     }
 }
 

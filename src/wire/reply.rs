@@ -28,9 +28,6 @@ pub enum Lack {
     DiskSpace,
 }
 
-/// The released name of [`ApiError`].
-pub type Fault = ApiError;
-
 /// The added text does not make it another refusal.
 impl PartialEq for ApiError {
     fn eq(&self, other: &Self) -> bool {

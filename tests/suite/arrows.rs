@@ -327,22 +327,6 @@ fn layers_are_found_in_uses() {
     assert_eq!(without_comment("let a = \"http://x\"; // async"), "let a = \"http://x\"; ");
 }
 
-#[test]
-fn every_extension_part_is_validated() {
-    let list = include_str!("../../src/features/hooks/parts.rs");
-    let mut count = 0;
-    for source in sources().iter().filter(|it| it.path != "model/record/extension.rs") {
-        for (_, rest) in source.lines.iter().filter_map(|it| it.split_once("Extension for ")) {
-            let name = rest.trim_end_matches([' ', '{']);
-            assert!(list.contains(&format!("part::<{name}>")), "list {name} in parts.rs");
-            count += 1;
-        }
-    }
-    // Two kinds of record can have the same part.
-    let listed = list.split("part::<").skip(1).filter_map(|it| it.split('>').next());
-    assert_eq!(count, BTreeSet::from_iter(listed.filter(|it| *it != "T")).len());
-}
-
 /// Released types cannot demand a permit, so this does.
 #[test]
 fn only_the_gate_removes_a_data_replica() {

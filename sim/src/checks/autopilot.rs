@@ -6,9 +6,8 @@ use super::ground::{Ground, distinct, machine};
 use super::placement::first;
 use super::slots::{has_copied, lacks_quorum};
 use cfs_master::limits::GIB;
-use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
-use cfs_master::plan::autopilot::{Cause, Kept, record_of};
-use cfs_master::plan::moves::origin::Origin;
+use cfs_master::model::{Cause, Duty, Move, PartitionKind, Phase, Task};
+use cfs_master::plan::autopilot::record_of;
 use cfs_master::state::State;
 use cfs_master::wire::release::Release;
 
@@ -31,7 +30,7 @@ pub fn check(ground: &Ground<'_>, last: &State, mv: &Move, is_new: bool) -> Resu
     let may_force = mv.kind == PartitionKind::Data
         && duty == Duty::Heal
         && is_pair
-        && (!is_new || states.iter().any(|it| Kept::of(&record_of(it)).heals_pairs));
+        && (!is_new || states.iter().any(|it| record_of(it).healing.heals_pairs));
     require(!mv.raft_force || may_force, "P2", mv, "forces its raft group")?;
     let removes_first = mv.task == Task::Replace && mv.phase != Phase::Waiting;
     require(duty == Duty::Heal || !removes_first, "P4", mv, "removes the old replica first")?;
@@ -59,7 +58,7 @@ pub fn check(ground: &Ground<'_>, last: &State, mv: &Move, is_new: bool) -> Resu
     )?;
     let is_approved =
         records.iter().any(|it| it.outages.get(&mv.from).is_some_and(|it| it.is_approved));
-    if Origin::of(mv).cause == Some(Cause::NodeLost) && !is_approved {
+    if mv.origin.cause == Some(Cause::NodeLost) && !is_approved {
         let (away, wait) = (fleet.longest_silence(&mv.from), records[0].settings.wait_secs);
         require(away >= wait, "P3", mv, &format!("starts after {away} s instead of {wait} s"))?;
     }

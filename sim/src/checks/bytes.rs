@@ -156,7 +156,8 @@ impl Bytes {
                 let (mut removal, all) = (self.removal(last, *id, from, mv), fleet.holdings(id.0));
                 let staying = hosts(state, *id, &all);
                 removal.check(&all, &staying, self.found.get(id).map_or(&[], Vec::as_slice))?;
-                removal.had_doubts = removal.has_doubts(&all, state, findings(last, *id));
+                removal.had_doubts =
+                    removal.has_doubts(&all, &counted(state, key), findings(last, *id));
                 self.undoable.push(removal);
             }
         }
@@ -185,8 +186,7 @@ impl Bytes {
 
     fn removal(&self, state: &State, id: PartitionId, from: String, mv: Option<&Move>) -> Removal {
         let outage = state.autopilot.as_ref().and_then(|it| it.outages.get(&from));
-        let is_forced =
-            |mv: &Move| mv.duty.is_none() && (mv.raft_force || mv.extra.get("forced") == true);
+        let is_forced = |mv: &Move| mv.duty.is_none() && (mv.raft_force || mv.is_forced);
         Removal {
             id,
             heir: mv.filter(|it| it.task == Task::Relay).map(|it| it.to.addr.clone()),
@@ -284,15 +284,15 @@ impl Removal {
     }
 
     /// The backup then has to stay for all pages, also for those that the others lose later.
-    fn has_doubts(&self, all: &Holdings, state: &State, findings: &[Finding]) -> bool {
+    fn has_doubts(&self, all: &Holdings, hosts: &[String], findings: &[Finding]) -> bool {
         let Some(old) = all.by_node.get(&self.from) else { return false };
-        let staying = &hosts(state, self.id, all);
+        let staying = &Vec::from_iter(hosts.iter().filter_map(|host| all.by_node.get(host)));
         let uncertain = || findings.iter().filter(|it| !it.certain);
         let is_doubted = |page: Page| {
             share_loss(staying, page, self.began, all.now)
                 || uncertain().any(|it| it.extent == page.0)
         };
-        let older: Vec<_> = counted(state, (PartitionKind::Data, self.id))
+        let older: Vec<_> = hosts
             .iter()
             .filter(|host| self.heir.as_ref() != Some(*host))
             .filter_map(|host| all.by_node.get(host))
@@ -369,8 +369,11 @@ mod tests {
         let has_doubts = |starts: [i64; 2]| {
             let old = Holding { unreachable_since: Some(10 * SECOND), ..Holding::default() };
             let [a, b] = starts.map(|it| Holding { started: it * SECOND, ..Holding::default() });
-            let all = Holdings { now: 200 * SECOND, by_node: [("old".into(), old)].into() };
-            removal(false).has_doubts(&all, &[&a, &b], &[])
+            let all = Holdings {
+                now: 200 * SECOND,
+                by_node: [("old".into(), old), ("a".into(), a), ("b".into(), b)].into(),
+            };
+            removal(false).has_doubts(&all, &["a".into(), "b".into()], &[])
         };
         assert!(has_doubts([20, 22]));
         assert!(!has_doubts([2, 4]), "they have been compared since");

@@ -2,9 +2,8 @@
 
 use super::Violation;
 use super::ground::{Ground, distinct, machine};
-use cfs_master::model::{Move, PartitionKind};
-use cfs_master::plan::autopilot::{Cause, record_of};
-use cfs_master::plan::moves::origin::Origin;
+use cfs_master::model::{Cause, Move, PartitionKind};
+use cfs_master::plan::autopilot::record_of;
 use cfs_master::wire::release::Release;
 
 /// `space` relieves a disk down to 85 %. A report may still count replicas that have left.
@@ -15,7 +14,7 @@ pub fn check(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
     super::ran("causes");
     // A pending move continues what an earlier one has begun.
     let is_pending = record_of(ground.state).pending.iter().any(|it| it.partition == mv.partition);
-    match Origin::of(mv).cause.filter(|it| !is_pending && !may_hold(ground, mv, *it)) {
+    match mv.origin.cause.filter(|it| !is_pending && !may_hold(ground, mv, *it)) {
         Some(cause) => {
             let (Move { kind, partition, from, .. }, cause) = (mv, cause.text());
             let text = format!(
@@ -77,7 +76,7 @@ mod tests {
         for (cause, holds) in
             [(Cause::WrongZones, false), (Cause::Damaged, false), (Cause::SameRack, true)]
         {
-            mv.extra.edit(|it: &mut Origin| it.cause = Some(cause));
+            mv.origin.cause = Some(cause);
             assert_eq!(check(&stage.ground(), &mv).is_ok(), holds, "{cause:?}");
         }
     }

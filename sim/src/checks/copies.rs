@@ -4,7 +4,6 @@
 use super::Violation;
 use crate::nodes::Kind;
 use cfs_master::model::{Move, PartitionKey, PartitionKind, Phase};
-use cfs_master::plan::moves::settling::Settling;
 use cfs_master::state::State;
 
 /// The hosts of a partition, without the one whose replica a move has not verified yet.
@@ -22,7 +21,7 @@ pub fn counted(state: &State, key @ (kind, id): PartitionKey) -> Vec<String> {
 
 /// The master has declared the new data replica verified. It counts only once it is on disk.
 pub fn is_declared_verified(mv: &Move) -> bool {
-    mv.extra.part::<Settling>().evidence.is_some()
+    mv.settling.evidence.is_some()
 }
 
 /// T6. `lost` says what a replica lacks.

@@ -5,7 +5,6 @@ use super::copies::is_declared_verified;
 use super::ground::Ground;
 use crate::nodes::Fleet;
 use cfs_master::model::{Move, PartitionKind, Phase};
-use cfs_master::plan::moves::attempts::Paused;
 
 /// The record says that the copy is over.
 pub fn is_past_copy(mv: &Move) -> bool {
@@ -18,7 +17,7 @@ pub fn has_copied(fleet: &Fleet, mv: &Move) -> bool {
 }
 
 pub fn is_paused(mv: &Move) -> bool {
-    mv.extra.part::<Paused>().0
+    mv.is_paused
 }
 
 /// Half of the partition's hosts are recorded as unreachable. A record may lag, but does not count for a

@@ -9,7 +9,7 @@ use super::slots::is_paused;
 use cfs_master::limits::{GIB, GROUP_VERSION};
 use cfs_master::master::moves::LeftoverKey;
 use cfs_master::model::{Brake, Duty, Move, PartitionKey, PartitionKind, Phase, QuietKind};
-use cfs_master::plan::autopilot::{Kept, Obstacle, record_of};
+use cfs_master::plan::autopilot::{Obstacle, record_of};
 use cfs_master::plan::waits::{Awaits, Reason};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{Discriminant, discriminant};
@@ -383,9 +383,7 @@ fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
             ground.fleet.epoch(addr).map(|it| starts.fold(it.0, i64::max))
         }
         // Each planned restart renews its brake.
-        _ if brake == Some(Brake::Maintenance) => {
-            Kept::of(&record_of(ground.state)).restart_prepared
-        }
+        _ if brake == Some(Brake::Maintenance) => record_of(ground.state).healing.restart_prepared,
         _ => None,
     };
     (mv.map(|it| round(it)).or(renewed), reason.map(discriminant), brake)

@@ -2,13 +2,14 @@
 
 use super::shape::{DISK_BYTES, Shape, addr};
 use super::{DAY, Figure, HOUR, MINUTE, Model, NODES, highest};
+use cfs_master::features::scrub::rules::window;
 use cfs_master::features::scrub::rules::window::{
-    BY_MASTERS_MAX, OWED_STEP_BYTES, OWED_WIDTH, STEP_BYTES, WIDTH, Window, lanes, sort_by_backlog,
+    BY_MASTERS_MAX, OWED_STEP_BYTES, OWED_WIDTH, STEP_BYTES, WIDTH, lanes, sort_by_backlog,
 };
 use cfs_master::master::rehearsal::{Event, Link};
-use cfs_master::model::{ScrubRun, ScrubSettings};
+use cfs_master::model::{Reading, ScrubRun, ScrubSettings, Window};
 use cfs_master::plan::overdue::at_risk;
-use cfs_master::plan::reading::{Reading, time_for};
+use cfs_master::plan::reading::time_for;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -47,9 +48,9 @@ pub fn a_petabyte_is_scrubbed(seed: u64) -> Vec<Figure> {
     let (state, mib) = (&model.state, Reading::default().scrub_disk_mib);
     let (mut window, mut took, mut most) = (Window::default(), Duration::ZERO, 0.0);
     loop {
-        window.fill(state, &ScrubRun::default(), WIDTH);
+        window::fill(&mut window, state, &ScrubRun::default(), WIDTH);
         // Steps stand for extents. The choice stays the same until a partition ends.
-        let lanes = window.lanes(state, |_| true);
+        let lanes = window::lanes(state, &window.open, 1, |_| true);
         let steps = |id| model.world.data[&id].size.div_ceil(STEP.0);
         let Some(passed) = lanes.iter().map(|(id, done)| steps(*id) - done).min() else { break };
         let mut reads = BTreeMap::new();

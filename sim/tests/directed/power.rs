@@ -5,8 +5,6 @@ use crate::support::led;
 use crate::support::partition::{AGED, OnPartition, TICK, on_partition, with_options};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{PartitionKind, Phase};
-use cfs_master::plan::moves::gate::Proof;
-use cfs_master::plan::overdue::Overdue;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Kind, Write};
 use cfs_sim::run::options::Options;
@@ -389,8 +387,8 @@ fn a_new_leader_records_a_restart_before_it_proves_a_copy() {
         it.cluster.fail_over();
         it.start(&source);
         let is_on_record = it.find(false, |state| {
-            let proof: Proof = state.moves.get(&(PartitionKind::Data, id))?.extra.part();
-            proof.is_made.then(|| Overdue::of(state).has_restarted(id, &source))
+            let proof = &state.moves.get(&(PartitionKind::Data, id))?.proof;
+            proof.is_made.then(|| state.scrubber().overdue.has_restarted(id, &source))
         });
         assert!(is_on_record.await, "the proof ignores the restart");
     });

@@ -3,7 +3,7 @@
 use crate::scrub::scrub;
 use crate::support::partition::{AGED, on_partition};
 use crate::support::reply;
-use cfs_master::features::recovery::run::go_on;
+use cfs_master::features::recovery::run::{Work, carry_out};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::Phase;
 use cfs_master::wire::opcode::Opcode;
@@ -53,7 +53,8 @@ fn recover_adds_no_replica_to_a_partition_that_has_become_complete() {
     on_partition(AGED, |it| async move {
         let hosts = it.hosts().await;
         let master = it.cluster.master(it.cluster.leader().unwrap()).unwrap();
-        go_on(&master, "/recover", &[], &[PartitionId(it.id)]).await;
+        let work = Work { incomplete: vec![PartitionId(it.id)], ..Work::default() };
+        carry_out(&master, "/recover", &work).await;
         it.pass(20).await;
         assert_eq!(it.hosts().await, hosts);
     });

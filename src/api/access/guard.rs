@@ -11,7 +11,7 @@ use crate::api::route::Route;
 use crate::env::{Mono, Names};
 use crate::limits;
 use crate::master::caller;
-use crate::master::rights::{hash, relays_browsers};
+use crate::master::rights::hash;
 use crate::model::protection::{Program, contains, least_role};
 use crate::model::{Mode, Proof, Right, Role};
 use crate::mutants::mutant;
@@ -67,9 +67,6 @@ pub struct Principal {
     /// Time of the request, unix seconds.
     at: i64,
 }
-
-/// The released name of [`Principal`].
-pub type Asker = Principal;
 
 /// What can be seen of a caller.
 struct Seen {
@@ -206,7 +203,7 @@ impl Principal {
     /// The grants that give a browser more than the reader role.
     fn browser_rights<'a>(&'a self, state: &'a State) -> impl Iterator<Item = &'a Arc<Right>> {
         let token = self.rights.iter().filter(|it| it.proof == Proof::Token);
-        token.chain(self.local_rights(state).filter(|it| relays_browsers(it)))
+        token.chain(self.local_rights(state).filter(|it| it.relays_browsers))
     }
 
     /// Whether the caller has the permissions of `needed`. `volume` is the requested volume, if any.
@@ -289,7 +286,7 @@ impl Principal {
         let word = |text: &str| if is_plain(text) { text.to_owned() } else { "NAME".to_owned() };
         let volume =
             if volume.is_empty() { String::new() } else { format!(" --volume {}", word(volume)) };
-        let is_relay = before.is_some_and(|right| relays_browsers(right));
+        let is_relay = before.is_some_and(|right| right.relays_browsers);
         let whom = match proof == Proof::Token
             || self.has_void_token
             || (self.is_browser && !is_relay && role > Role::Reader)

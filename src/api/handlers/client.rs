@@ -1,19 +1,18 @@
 //! Routes of mounted clients: views and statistics of a volume.
 
 use super::{look, volume};
-use crate::api::auth;
 use crate::api::cache::cached;
 use crate::api::follower_views::{self, CHANGED, with_age};
 use crate::api::forwarding::deltas::Deltas;
 use crate::api::params::{Params, parse};
-use crate::api::programs;
 use crate::api::reply::{ACCEPT_ENCODING, Reply};
 use crate::api::request::Ctx;
 use crate::api::route::*;
+use crate::api::{auth, programs};
 use crate::master::mounts;
 use crate::model::{Volume, VolumeType};
 use crate::mutants::mutant;
-use crate::plan::local_clients::{self, LastSeen};
+use crate::plan::local_clients;
 use crate::plan::writes::refuses_old_clients;
 use crate::view::volume::VolStatInfo;
 use crate::wire::reply::{ApiError, errors};
@@ -114,7 +113,7 @@ pub async fn changed_partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     let (its_term, since) = (p.valid_or("term", 0)?, p.valid_or("since", 0)?);
     let since = if its_term == term { since } else { 0 };
     let (known, mut deltas) = (serde_json::from_slice(&ctx.body).ok(), Deltas::default());
-    let whole = ctx.master.changed_views_unless(since, |of, view| {
+    let whole = ctx.master.changed_views(since, |of, view| {
         known.as_ref().is_some_and(|known| deltas.add(of, view, known))
     });
     Ok(Reply::cached(follower_views::encode_with(term, &whole.await, &deltas)))
@@ -179,8 +178,7 @@ async fn note_mount(ctx: &Ctx, volume: &str, is_current: bool) {
         false => master.client_releases.hear_old_client(&program, agent, now),
     }
     if local_clients::is_news(&master.state(), &ctx.said_addr(), now) {
-        let stored =
-            master.edit_autopilot_part("local clients", |it: &mut LastSeen| it.0 = Some(now));
+        let stored = master.edit_autopilot("local clients", |it| it.local_client_seen = Some(now));
         if let Err(why) = stored.await {
             tracing::info!(%why, "failed to record a client on a data node's machine: will retry");
         }

@@ -7,9 +7,9 @@ use crate::api::route::*;
 use crate::master;
 use crate::master::moves::abandon::abandon;
 use crate::master::moves::displace;
-use crate::model::Move;
-use crate::plan::moves::Wait;
-use crate::plan::moves::precedence::{Displaced, waits_behind};
+use crate::model::{Displaced, Move};
+use crate::plan::moves::precedence;
+use crate::plan::moves::precedence::waits_behind;
 use crate::state::{State, Txn};
 use crate::view::moves::MoveView;
 use crate::wire::reply::ApiError;
@@ -40,9 +40,8 @@ pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
     let live = ctx.master.live();
     let cluster = moment.view(&live.reports);
     let state = &moment.state;
-    let displaced = Displaced::all(state).map(|(first, it)| {
-        MoveView::of(&cluster, it.queued(), Some(&Wait::of(&waits_behind(first), None)))
-    });
+    let displaced = precedence::all_displaced(state)
+        .map(|(first, it)| MoveView::of(&cluster, &it.mv, Some(&waits_behind(first))));
     let mut displaced = displaced.collect::<Vec<_>>().into_iter();
     if let Some(number) = number {
         let now = state
@@ -75,8 +74,9 @@ pub async fn cancel(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (number, force) = (p.value::<u64>("number")?, p.bool_val_or("force", false)?);
     let state = ctx.master.state();
-    let is_meant = |it: &Displaced| it.queued().number == number;
-    let is_displaced = |state: &State| Displaced::all(state).any(|(_, it)| is_meant(&it));
+    let is_meant = |it: &Displaced| it.mv.number == number;
+    let is_displaced =
+        |state: &State| precedence::all_displaced(state).any(|(_, it)| is_meant(&it));
     if is_displaced(&state) {
         let wall = ctx.master.env.wall().secs();
         let cancel =

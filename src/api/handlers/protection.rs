@@ -13,7 +13,6 @@ use crate::view::protection::{
     AskerView, AuditView, LackingView, ProtectionView, RightView, UnentitledView, stage_text,
 };
 use crate::wire::reply::{ApiError, quoted};
-use serde::Serialize;
 
 pub const ROUTES: &[Route] = &[
     open("/whoami", GET, Leader, Read, Anyone, "the caller's identity and roles")
@@ -195,36 +194,13 @@ pub async fn protect(ctx: Ctx) -> Result<Reply, ApiError> {
     ctx.answer(&said, format!("{said}\n"))
 }
 
-/// A row of `/right/list`. [`RightView`] is released, and cannot get a field.
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct ListedRight {
-    #[serde(flatten)]
-    right: RightView,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    relays_browsers: bool,
-}
-
-impl ListedRight {
-    fn of(right: &Right, now: i64) -> Self {
-        Self { right: RightView::of(right, now), relays_browsers: rights::relays_browsers(right) }
-    }
-
-    fn line(&self) -> String {
-        match self.relays_browsers {
-            true => format!("{}; relays browsers\n", self.right.line().trim_end()),
-            false => self.right.line(),
-        }
-    }
-}
-
 /// `/right/list`.
 pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
     let now = ctx.master.env.wall().secs();
     let state = ctx.master.state();
-    let all: Vec<ListedRight> =
-        state.rights.values().map(|right| ListedRight::of(right, now)).collect();
-    let text = all.iter().map(ListedRight::line).collect();
+    let all: Vec<RightView> =
+        state.rights.values().map(|right| RightView::of(right, now)).collect();
+    let text = all.iter().map(RightView::line).collect();
     ctx.answer(&all, text)
 }
 

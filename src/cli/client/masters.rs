@@ -34,7 +34,7 @@ pub fn find(given: &[String], has_ca: bool) -> Result<Vec<String>, String> {
     let configured = CONFIGS.iter().find_map(|file| of_config(file.as_ref(), has_ca).transpose());
     let found = match (configured, variable("HOME")) {
         (Some(Ok(all)), _) if all[0].ends_with(&format!(":{PORT}")) => Some(all),
-        // Without options, released commands reach this master.
+        // A master on this machine at the default port comes first.
         _ if is_local() => None,
         (Some(all), _) => Some(all?),
         // On a master's machine, `cfs-cli` may point to another cluster.

@@ -2,7 +2,7 @@
 
 use super::output::print;
 use super::request::Request;
-use super::{Ctl, Outcome, released};
+use super::{Ctl, Outcome};
 use crate::cli::client::ClientOptions;
 use cfs_master::wire::reply::{code, inert};
 use cfs_master::wire::verdict::{self, Verdict};
@@ -83,7 +83,7 @@ pub async fn ask_verdict(client: &ClientOptions, request: &Request) -> Result<Ju
         Ok(reply) if reply["code"] != 0 && reply["code"] != 200 => {
             let text = reply["msg"].as_str().unwrap_or("the master rejected the request");
             Err(Failure {
-                may_pass: stated.map_or_else(|| released::may_pass(text), |it| !it.is_final()),
+                may_pass: stated.is_some_and(|it| !it.is_final()),
                 text: text.to_owned(),
                 code: reply["code"].as_i64().map_or(code::PARAM_ERROR, |it| it as i32),
             })
@@ -91,9 +91,7 @@ pub async fn ask_verdict(client: &ClientOptions, request: &Request) -> Result<Ju
         Ok(reply) => {
             Ok(Judged { text: reply["data"].to_string(), verdict: Verdict::of(&reply["data"]) })
         }
-        Err(_) => {
-            Ok(Judged { verdict: stated.unwrap_or_else(|| released::verdict_in(&text)), text })
-        }
+        Err(_) => Ok(Judged { verdict: stated.unwrap_or(Verdict::No), text }),
     }
 }
 

@@ -118,7 +118,7 @@ pub async fn node(ctl: &Ctl, details: &NodeDetails, options: &Options) -> Outcom
                 .map(|it| it.drained_node() == Some(source.node));
             let offline = source.request("/metaNode/offline");
             match is_own {
-                // It has stopped, and an older master would refuse the next one.
+                // A plan that an operator has stopped is in the way of the next one.
                 Some(true) => vec![to("/metaNode/deleteBalanceTask"), offline],
                 Some(false) => vec![offline.with("withoutPlan", true)],
                 None => vec![offline],

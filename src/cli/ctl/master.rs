@@ -148,9 +148,7 @@ pub(super) async fn await_caught_up(ctl: &Ctl, id: Option<u64>) -> Result<(), St
 
 async fn list(ctl: &Ctl) -> Outcome {
     let all = members(ctl).await?;
-    // Older masters lack the route.
-    let told =
-        ctl.read(to("/status/masters")).await.map_or(Vec::new(), |it: GroupStatus| it.masters);
+    let told = ctl.read::<GroupStatus>(to("/status/masters")).await?.masters;
     let all = all.iter().map(|it| (it, told.iter().find(|row| row.id == it.id)));
     let skew = |it: &MasterView| {
         text(it.clock_ahead.map(|secs| format!("{secs:+} s")).unwrap_or_default())

@@ -9,11 +9,10 @@ use super::{Ctl, Outcome, disk, drain};
 use crate::cli::arguments;
 use cfs_master::api::typed::{self, Selector};
 use cfs_master::features::status::views::{NodeDetails, NodeRow};
-use cfs_master::plan::{names::compare, placement::machine};
 use cfs_master::view::units::age;
 use clap::Subcommand;
 use comfy_table::Cell;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::process::ExitCode;
 
 const KINDS: [&str; 4] = ["data", "meta", "flash", "lc"];
@@ -125,48 +124,21 @@ async fn set(ctl: &Ctl, addr: &str, read_only: &Option<bool>, copies: &Option<u6
     change.done("Changed the node.".into())
 }
 
-/// The nodes of these kinds that `text` names. The master resolves host names.
+/// The nodes of these kinds that `text` names. The master resolves host names, racks and zones.
 async fn matching(ctl: &Ctl, text: &str, kinds: &[&str]) -> Result<Vec<String>, String> {
-    let addr = match Selector::of(text) {
-        // As from an unset variable.
-        Selector::Node(addr) if typed::address(addr).is_empty() => return Ok(Vec::new()),
+    let name = match Selector::of(text) {
         Selector::Node(addr) => typed::address(addr),
-        place => return in_place(ctl, text, place, kinds).await,
+        Selector::Rack { .. } | Selector::Zone(_) => text,
     };
-    if addr.parse::<SocketAddr>().is_ok() {
-        return Ok(vec![addr.to_owned()]);
+    // As from an unset variable.
+    if name.is_empty() {
+        return Ok(Vec::new());
     }
-    let all: Vec<NodeRow> = ctl.read(to("/status/nodes").with("addr", addr)).await?;
-    // An older master lists all nodes.
-    let ip = |it: &NodeRow| it.addr.parse().ok().map(|it: SocketAddr| it.ip());
-    let only = all.first().and_then(ip).filter(|first| all.iter().all(|it| ip(it) == Some(*first)));
-    let host = addr.parse::<IpAddr>().ok().or(only);
-    Ok(all
-        .into_iter()
-        .filter(|it| ip(it) == host && kinds.contains(&&*it.kind))
-        .map(|it| it.addr)
-        .collect())
-}
-
-async fn in_place(
-    ctl: &Ctl,
-    text: &str,
-    place: Selector<'_>,
-    kinds: &[&str],
-) -> Result<Vec<String>, String> {
-    let all: Vec<NodeRow> = ctl.read(to("/status/nodes").with("addr", text)).await?;
-    // An older master lists all nodes.
-    let is_there = |it: &NodeRow| match place {
-        Selector::Rack { zone, name } => all.iter().any(|other| {
-            machine(&other.addr) == machine(&it.addr)
-                && compare(&other.rack, name).is_eq()
-                && zone.is_none_or(|zone| zone == other.zone)
-        }),
-        Selector::Zone(zone) => it.zone == zone,
-        Selector::Node(_) => false,
-    };
-    let named = all.iter().filter(|it| kinds.contains(&&*it.kind) && is_there(it));
-    Ok(named.map(|it| it.addr.clone()).collect())
+    if name.parse::<SocketAddr>().is_ok() {
+        return Ok(vec![name.to_owned()]);
+    }
+    let all: Vec<NodeRow> = ctl.read(to("/status/nodes").with("addr", name)).await?;
+    Ok(all.into_iter().filter(|it| kinds.contains(&&*it.kind)).map(|it| it.addr).collect())
 }
 
 /// The nodes of these kinds that `text` names: at least one.

@@ -140,7 +140,7 @@ mod tests {
     #[test]
     fn an_advance_is_printed_at_once() {
         let work = |secs| Work {
-            done: u64::from(secs >= 2),
+            done: usize::from(secs >= 2),
             progress: Some(0.0),
             ..noting(format!("{}", secs.min(2)))
         };

@@ -5,7 +5,7 @@ use super::output::{fields, number, print, sections, state, table, text};
 use super::request::{Request, to};
 use super::status::{counts, incident};
 use super::{Ctl, Outcome};
-use cfs_master::features::status::views::{GroupStatus, MasterRow, Outlook};
+use cfs_master::features::status::views::{ClusterStatus, GroupStatus, MasterRow};
 use cfs_master::view::units::age;
 use comfy_table::Cell;
 use futures::future::join_all;
@@ -78,9 +78,10 @@ async fn lost(ctl: &Ctl) -> Option<String> {
         "This master has not heard a leader since its start.".into(),
         |it| {
             let problems = it.problems.iter().map(|it| ("problem", text(it)));
-            let all = counts(&Outlook { summary: it.summary.clone(), ..Outlook::default() })
-                .into_iter()
-                .chain(problems);
+            let all =
+                counts(&ClusterStatus { summary: it.summary.clone(), ..ClusterStatus::default() })
+                    .into_iter()
+                    .chain(problems);
             format!("Last known state, {} ago:\n{}", age(it.age_secs), fields(all))
         },
     );

@@ -6,7 +6,7 @@ use super::progress::describe;
 use super::request::to;
 use super::{Ctl, Outcome};
 use super::{quorum, watch};
-use cfs_master::features::status::views::{NodeCount, Outlook, Work};
+use cfs_master::features::status::views::{ClusterStatus, NodeCount, Work};
 use cfs_master::view::incident::Incident;
 use cfs_master::view::units::{age, count, size};
 use cfs_master::wire::reply::printable;
@@ -30,8 +30,6 @@ pub struct Status {
 struct Health {
     status: String,
     problems: Vec<Problem>,
-    /// Older masters have none.
-    #[serde(default)]
     incidents: Vec<Incident>,
     quiet: Vec<Value>,
 }
@@ -60,7 +58,7 @@ impl Status {
 }
 
 async fn screen(ctl: &Ctl) -> Result<String, Failure> {
-    let it: Outlook = ctl.read(to("/status")).await?;
+    let it: ClusterStatus = ctl.read(to("/status")).await?;
     let health: Value = ctl.read(to("/health?format=json")).await?;
     if ctl.json {
         let mut all = json!(it);
@@ -122,33 +120,33 @@ fn health_rows(
     [("health", coloured(status, line))].into_iter().chain(each).collect()
 }
 
-fn safety(outlook: &Outlook) -> Vec<(&'static str, Cell)> {
-    let access = Some(&outlook.access).filter(|it| !it.is_empty()).map(|it| ("access", text(it)));
-    let stops = outlook.approved_stops.iter().map(|it| {
-        let left = age((it.until - outlook.summary.at).unsigned_abs());
+fn safety(status: &ClusterStatus) -> Vec<(&'static str, Cell)> {
+    let access = Some(&status.access).filter(|it| !it.is_empty()).map(|it| ("access", text(it)));
+    let stops = status.approved_stops.iter().map(|it| {
+        let left = age((it.until - status.summary.at).unsigned_abs());
         ("may stop", text(format!("{}, approved for {}; reserved for {left}", it.addr, it.by)))
     });
     access.into_iter().chain(stops).collect()
 }
 
 /// One line if every zone has room, and otherwise one for each that lacks some.
-fn room(outlook: &Outlook) -> Vec<(&'static str, Cell)> {
-    let short = outlook.room.iter().filter(|it| !(it.can_create && it.can_heal));
+fn room(status: &ClusterStatus) -> Vec<(&'static str, Cell)> {
+    let short = status.room.iter().filter(|it| !(it.can_create && it.can_heal));
     let mut lines = Vec::from_iter(short.map(|it| it.text.clone()));
     if lines.len() > LISTED_MAX {
         let more = lines.split_off(LISTED_MAX).len();
         lines.push(format!("and {more} more (--json lists them)"));
-    } else if lines.is_empty() && !outlook.room.is_empty() {
+    } else if lines.is_empty() && !status.room.is_empty() {
         lines.push("in each zone a volume fits, and the largest machine can be healed".into());
     }
     let labels = ["room"].into_iter().chain(std::iter::repeat(""));
     labels.zip(lines.into_iter().map(text)).collect()
 }
 
-pub fn counts(outlook: &Outlook) -> [(&'static str, Cell); 7] {
+pub fn counts(status: &ClusterStatus) -> [(&'static str, Cell); 7] {
     let (it, reserved) = (
-        &outlook.summary,
-        (outlook.reserved > 0).then(|| format!("{} reserved", size(outlook.reserved))),
+        &status.summary,
+        (status.reserved > 0).then(|| format!("{} reserved", size(status.reserved))),
     );
     let joined = |parts: &[&str]| {
         text(parts.iter().copied().filter(|it| !it.is_empty()).collect::<Vec<_>>().join("; "))
@@ -168,12 +166,12 @@ pub fn counts(outlook: &Outlook) -> [(&'static str, Cell); 7] {
             joined(&[
                 &usage_text(it.space.used, it.space.total),
                 &reserved.unwrap_or_default(),
-                &outlook.space_forecast,
+                &status.space_forecast,
             ]),
         ),
         (
             "meta memory",
-            joined(&[&usage_text(it.memory.used, it.memory.total), &outlook.memory_forecast]),
+            joined(&[&usage_text(it.memory.used, it.memory.total), &status.memory_forecast]),
         ),
         ("volumes", text(it.volumes)),
         (

@@ -7,7 +7,9 @@ use cfs_master::features::autopilot::routes::{
 };
 use cfs_master::master::rehearsal::{Engine, Event, Link, Scheduled, Snapshot};
 use cfs_master::model::{Autopilot, Duty};
-use cfs_master::plan::{autopilot::Kept, names::compare, placement::machine, racks::Rack};
+use cfs_master::plan::names::compare;
+use cfs_master::plan::placement::machine;
+use cfs_master::plan::racks::Rack;
 use std::net::ToSocketAddrs;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -133,7 +135,7 @@ fn set_autopilot(record: &mut Autopilot, key: &str, value: &str) -> Result<(), S
         "window" => it.window = window(value).map_err(|why| why.to_string())?,
         "heal-pairs" => {
             let heals_pairs = arguments::switch(value)?;
-            record.extra.edit(|it: &mut Kept| it.heals_pairs = heals_pairs);
+            record.healing.heals_pairs = heals_pairs;
         }
         _ => {
             let duties = Duty::list(key).ok_or(format!("expected {KEYS}"))?;

@@ -11,8 +11,7 @@ use crate::api::route::*;
 use crate::api::typed::{self, Selector};
 use crate::master::rehearsal::with_snapshot;
 use crate::model::{Duty, DutyMode, Hold, Outage};
-use crate::plan::autopilot::{Kept, WhatIf, record_of};
-use crate::plan::slow;
+use crate::plan::autopilot::{WhatIf, record_of};
 use crate::view::units::age;
 use crate::wire::reply::{ApiError, quoted};
 use std::ops::RangeInclusive;
@@ -128,12 +127,12 @@ async fn plan(ctx: Ctx) -> Result<Reply, ApiError> {
     let (p, state) = (ctx.form()?, ctx.master.state());
     // A bad format should not cost a whole preview.
     ctx.wants_json()?;
-    let enabled = Duty::WITH_MODE
+    let enabled = Duty::PLANNED
         .into_iter()
         .filter(|it| record_of(&state).mode(*it) != DutyMode::Off)
         .collect();
     let what_if = WhatIf {
-        duties: p.optional("duty").map_or(Ok(enabled), duties)?,
+        duties: p.optional("duty").map_or(Ok(enabled), planned_duties)?,
         without: match p.optional("without") {
             Some(list) => named::all(&ctx, list, Among::Storage).await?,
             None => Vec::new(),
@@ -165,7 +164,7 @@ async fn snapshot(ctx: Ctx) -> Result<Reply, ApiError> {
 async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let modes = match (p.optional("duty"), p.optional("mode")) {
-        (Some(named), Some(word)) => Some((duties_and_slow(named)?, mode(word)?)),
+        (Some(named), Some(word)) => Some((duties(named)?, mode(word)?)),
         (None, None) => None,
         _ => return Err(ApiError::param("specify both duty and mode")),
     };
@@ -175,10 +174,9 @@ async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let window = p.optional("window").map(window).transpose()?;
     let pairs = p.has("healPairs").then(|| p.bool_val_or("healPairs", false)).transpose()?;
     let record = run::change(&ctx.master, ctx.route.path, |record| {
-        record.extra.edit(|it: &mut Kept| it.heals_pairs = pairs.unwrap_or(it.heals_pairs));
+        record.healing.heals_pairs = pairs.unwrap_or(record.healing.heals_pairs);
         let it = &mut record.settings;
-        if let Some(((duties, has_slow), mode)) = &modes {
-            it.modes.extend(has_slow.then(|| (slow::DUTY.to_owned(), *mode)));
+        if let Some((duties, mode)) = &modes {
             it.set_mode(duties, *mode);
             record.passes.retain(|duty| !duties.contains(duty));
         }
@@ -190,12 +188,12 @@ async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
         Ok(())
     });
     let record = record.await?;
-    let view = SettingsView::of_record(&record);
+    let view = SettingsView::of(&record);
     ctx.answer(&view, view.modes_text() + &view.text())
 }
 
 async fn run_once(ctx: Ctx) -> Result<Reply, ApiError> {
-    let duties = duties(ctx.form()?.required("duty")?)?;
+    let duties = planned_duties(ctx.form()?.required("duty")?)?;
     run::change(&ctx.master, ctx.route.path, |record| {
         record.passes.extend(&duties);
         Ok(())
@@ -276,22 +274,18 @@ fn must_be(key: &str, what: &str, found: &str) -> ApiError {
     ApiError::param(format!("{key} must be {what}, found {}", quoted(found)))
 }
 
-/// The released duties in a list, and whether `slow` is in it.
-fn duties_and_slow(text: &str) -> Result<(Vec<Duty>, bool), ApiError> {
+fn duties(text: &str) -> Result<Vec<Duty>, ApiError> {
     let words = typed::keyword(text);
-    let others = typed::list(&words).filter(|it| *it != slow::DUTY).map(Duty::list);
-    let others =
-        others.collect::<Option<Vec<_>>>().filter(|_| typed::list(&words).next().is_some());
-    let others = others.ok_or_else(|| {
-        must_be("duty", "all, or any of heal, space, placement, balance, leaders and slow", text)
-    })?;
-    let has_slow = typed::list(&words).any(|it| ["all", slow::DUTY].contains(&it));
-    Ok((others.concat(), has_slow))
+    let named: Option<Vec<Vec<Duty>>> = typed::list(&words).map(Duty::list).collect();
+    let named = named.filter(|it| !it.is_empty());
+    named.map(|it| it.concat()).ok_or_else(|| must_be("duty", Duty::EXPECTED, text))
 }
 
 /// Those that can be planned, or run to an end.
-fn duties(text: &str) -> Result<Vec<Duty>, ApiError> {
-    Some(duties_and_slow(text)?.0).filter(|it| !it.is_empty()).ok_or_else(|| {
+fn planned_duties(text: &str) -> Result<Vec<Duty>, ApiError> {
+    let mut named = duties(text)?;
+    named.retain(|it| Duty::PLANNED.contains(it));
+    Some(named).filter(|it| !it.is_empty()).ok_or_else(|| {
         ApiError::param("slow has no plan and no end")
             .more("for its advice: cfs-master ctl autopilot")
     })

@@ -7,7 +7,7 @@ use crate::master::moves::replicas::commit_request;
 use crate::master::rehearsal::{self, with_snapshot};
 use crate::master::{Master, probe};
 use crate::model::{Autopilot, Key};
-use crate::plan::autopilot::{Kept, Preview, Senses, WhatIf, record_of};
+use crate::plan::autopilot::{Preview, Senses, WhatIf, record_of};
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(crate) async fn round(master: &Master, term: Term) {
     let decision = {
         let reports = master.reports();
         let is_restart_planned =
-            Kept::of(&record_of(&moment.state)).is_restart_planned(moment.wall_secs);
+            record_of(&moment.state).healing.is_restart_planned(moment.wall_secs);
         pilot.lock().round(&moment.view(&reports), &Senses { probed, is_restart_planned })
     };
     if decision.record.is_some() {

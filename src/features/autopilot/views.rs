@@ -1,12 +1,10 @@
 //! The autopilot's replies, as JSON and as text.
 
-use crate::model::{Autopilot, AutopilotSettings, Brake, Duty, DutyMode};
-use crate::plan::autopilot::{
-    Cause, Kept, Obstacle, Preview, Progress, Proposal, Spread, Status, explain,
-};
+use crate::model::own::slow::{Marks, Steering};
+use crate::model::{Autopilot, Brake, Cause, Duty, DutyMode};
+use crate::plan::autopilot::{Obstacle, Preview, Progress, Proposal, Spread, Status, explain};
 use crate::plan::cluster::Cluster;
 use crate::plan::reports::sum;
-use crate::plan::slow::{self, Marks, Steering};
 use crate::view::autopilot::{down_secs, outage_text, slow_text};
 use crate::view::units::{age, count, size};
 use crate::wire::reply::printable;
@@ -22,7 +20,7 @@ const SHOWN_MAX: usize = 10;
 #[serde(rename_all = "PascalCase")]
 pub struct SettingsView {
     modes: BTreeMap<&'static str, DutyMode>,
-    /// Released programs may expect only their own duties in `modes`.
+    /// `modes` has the duties that can be planned.
     slow_mode: DutyMode,
     wait_secs: u64,
     node_copies: u32,
@@ -34,21 +32,17 @@ pub struct SettingsView {
 }
 
 impl SettingsView {
-    pub(crate) fn of_record(record: &Autopilot) -> Self {
-        let (heal_pairs, slow_mode) = (Kept::of(record).heals_pairs, slow::mode(record));
-        Self { heal_pairs, slow_mode, ..Self::of(&record.settings) }
-    }
-
-    pub fn of(it: &AutopilotSettings) -> Self {
+    pub(crate) fn of(record: &Autopilot) -> Self {
+        let it = &record.settings;
         let time = |minute: u32| format!("{:02}:{:02}", minute / 60, minute % 60);
         Self {
-            modes: Duty::WITH_MODE.map(|duty| (duty.text(), it.mode(duty))).into(),
-            slow_mode: DutyMode::default(),
+            modes: Duty::PLANNED.map(|duty| (duty.text(), it.mode(duty))).into(),
+            slow_mode: it.mode(Duty::Slow),
             wait_secs: it.wait_secs,
             node_copies: it.node_copies,
             disk_copies: it.disk_copies,
             balance_gib: it.balance_gib,
-            heal_pairs: false,
+            heal_pairs: record.healing.heals_pairs,
             window: it
                 .window
                 .map_or("always".to_owned(), |(from, to)| format!("{}-{}", time(from), time(to))),
@@ -57,8 +51,8 @@ impl SettingsView {
 
     pub fn modes_text(&self) -> String {
         let modes =
-            Duty::WITH_MODE.map(Duty::text).map(|it| format!("{it} {}", self.modes[it].text()));
-        format!("modes: {}, {} {}\n", modes.join(", "), slow::DUTY, self.slow_mode.text())
+            Duty::PLANNED.map(Duty::text).map(|it| format!("{it} {}", self.modes[it].text()));
+        format!("modes: {}, slow {}\n", modes.join(", "), self.slow_mode.text())
     }
 
     pub fn text(&self) -> String {
@@ -271,7 +265,7 @@ impl StatusView {
         });
         let hold = record.hold.clone().unwrap_or_default();
         Self {
-            settings: SettingsView::of_record(record),
+            settings: SettingsView::of(record),
             hold_secs: hold.until.saturating_sub(wall_secs).max(0).unsigned_abs(),
             hold_reason: hold.reason,
             duties: status.duties.iter().map(duty).collect(),
@@ -328,7 +322,7 @@ impl StatusView {
         let _ = writeln!(
             text,
             "{:<10} {mode:<7} {avoided:>7}  {waiting:>7}  {1:>10}  {1:>7}\n",
-            slow::DUTY,
+            Duty::Slow.text(),
             "-"
         );
         self.slow.iter().for_each(|it| _ = writeln!(text, "{}", printable(&it.text)));

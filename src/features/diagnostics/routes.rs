@@ -11,9 +11,8 @@ use super::rules::why::Answer;
 use super::rules::{self, fsck, health, why};
 use super::run;
 use super::views::{FsckReply, FsckView, HealthView, Overview, ZoneView};
-use crate::api::handlers::look;
 use crate::api::handlers::named::{self, Among};
-use crate::api::handlers::racks;
+use crate::api::handlers::{look, racks};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -21,7 +20,8 @@ use crate::features::diagnostics::rules::tolerance;
 use crate::ids::PartitionId;
 use crate::model::{InternedList, Move, PartitionKind, QuietKind, Silence};
 use crate::plan::autopilot::record_of;
-use crate::plan::moves::precedence::{Displaced, waits_behind};
+use crate::plan::moves::precedence;
+use crate::plan::moves::precedence::waits_behind;
 use crate::view::autopilot::{outage_text, wait_text};
 use crate::view::units::count;
 use crate::wire::reply::{ApiError, errors};
@@ -205,10 +205,10 @@ async fn be_quiet(
         return Err(ApiError::param(format!("{name} is neither muted nor in maintenance")));
     }
     let mut quiet = Silence { kind, reason, by: ctx.caller.text(), ..Silence::default() };
-    quiet.extra.set_part(&muted);
+    quiet.muted = muted;
     let all: Vec<Silence> =
         members.into_iter().map(|name| Silence { name, ..quiet.clone() }).collect();
-    run::leave_all_out(&ctx.master, &all, secs).await?;
+    run::leave_out(&ctx.master, &all, secs).await?;
     ctx.answer(&said, format!("{said}\n"))
 }
 
@@ -261,7 +261,7 @@ pub async fn why(ctx: Ctx) -> Result<Reply, ApiError> {
         let live = ctx.master.live();
         let (cluster, state) = (moment.view(&live.reports), &moment.state);
         let waits =
-            |mv: &Move| live.moves.waits_for(mv).map(|wait| wait.why.clone()).unwrap_or_default();
+            |mv: &Move| live.moves.waits_for(mv).map(ToString::to_string).unwrap_or_default();
         match key {
             "dataPartition" => state
                 .data_partitions
@@ -287,8 +287,8 @@ pub async fn why(ctx: Ctx) -> Result<Reply, ApiError> {
                 .map(|mv| why::a_move(&cluster, mv, &waits))
                 .or_else(|| {
                     let (first, it) =
-                        Displaced::all(state).find(|it| it.1.queued().number == number)?;
-                    Some(why::a_move(&cluster, it.queued(), &|_| waits_behind(first).to_string()))
+                        precedence::all_displaced(state).find(|it| it.1.mv.number == number)?;
+                    Some(why::a_move(&cluster, &it.mv, &|_| waits_behind(first).to_string()))
                 })
                 .or_else(|| Some(why::past_move(&cluster, state.past_moves.get(&number)?))),
         }

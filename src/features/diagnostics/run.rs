@@ -4,11 +4,10 @@ pub(crate) mod approvals;
 pub(crate) mod forecast;
 pub(super) mod steering;
 
-use super::rules::health::{self, Health, Known, Masters, Muted, Symptom, incidents, mutes};
+use super::rules::health::{self, Health, Known, Masters, Symptom, incidents, mutes};
 use super::rules::leaders::led_by;
-use super::rules::stops;
-use super::rules::takers;
 use super::rules::zones::Zones;
+use super::rules::{stops, takers};
 use crate::features::diagnostics::rules::tolerance::{Tolerance, has_racks};
 use crate::ids::PartitionId;
 use crate::master::fresh::report_now;
@@ -18,9 +17,8 @@ use crate::master::live::Live;
 use crate::master::replica::Replicas;
 use crate::master::standby::Reason;
 use crate::master::{Master, mirror};
-use crate::model::{PartitionKind, Record, Silence};
+use crate::model::{Muted, PartitionKind, Record, Silence};
 use crate::mutants::mutant;
-use crate::plan::autopilot::Kept;
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::partition::Found;
@@ -86,7 +84,7 @@ pub(crate) fn health_with_causes(master: &Master) -> (Health, Option<Vec<Inciden
 
 /// What a mute of this code would hide.
 pub(super) fn to_mute(master: &Master, code: &str) -> Muted {
-    examine(master, |_, _, _, all| Muted::of(&all, code))
+    examine(master, |_, _, _, all| mutes::present(&all, code))
 }
 
 fn dated(master: &Master, mut health: Health) -> Health {
@@ -220,9 +218,7 @@ async fn unproven(master: &Master, replicas: BTreeMap<String, PartitionId>) -> V
 /// Keeps the autopilot from giving a node its leaders back, under any master leader.
 pub(super) async fn note_restart(master: &Master) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
-    master
-        .edit_autopilot_part("prepare restart", |it: &mut Kept| it.restart_prepared = Some(wall))
-        .await
+    master.edit_autopilot("prepare restart", |it| it.healing.restart_prepared = Some(wall)).await
 }
 
 /// Asks other replicas to lead what this node leads, until it leads nothing or time is up. Returns
@@ -267,17 +263,8 @@ pub async fn give_leaders_back(master: &Master) {
     }
 }
 
-/// Leaves something out of the answers for a while, or no longer when `secs` is 0.
-pub async fn leave_out(master: &Master, quiet: Silence, secs: i64) -> Result<(), ApiError> {
-    leave_all_out(master, &[quiet], secs).await
-}
-
 /// The same for several, in one transaction.
-pub(super) async fn leave_all_out(
-    master: &Master,
-    all: &[Silence],
-    secs: i64,
-) -> Result<(), ApiError> {
+pub(super) async fn leave_out(master: &Master, all: &[Silence], secs: i64) -> Result<(), ApiError> {
     let now = master.env.wall().secs();
     master
         .commit("leave out of health", |state, txn| {

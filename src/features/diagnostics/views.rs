@@ -12,7 +12,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::copies::{is_condemned, unverified};
 use crate::plan::liveness::Liveness;
 use crate::plan::margin::{Margin, Margins};
-use crate::plan::overdue::Overdue;
+use crate::plan::overdue;
 use crate::state::State;
 use crate::view::incident::Incident;
 use crate::view::masters::MasterView;
@@ -125,8 +125,7 @@ impl HealthView {
             zones: within(zones, alive_zones.len()),
             limits,
             autopilot,
-            oldest_scrub_secs: Overdue::of(cluster.state)
-                .oldest_scrub_secs(cluster.state, cluster.wall_secs),
+            oldest_scrub_secs: overdue::oldest_scrub_secs(cluster.state, cluster.wall_secs),
             node_versions: BTreeMap::new(),
             client_versions: BTreeMap::new(),
             problems: problems

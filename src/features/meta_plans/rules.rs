@@ -9,7 +9,6 @@
 //! v3.5.3 chooses the target nodes at random; here the least used ones are taken.
 
 pub mod execution;
-mod released;
 mod room;
 #[cfg(test)]
 mod tests;
@@ -28,7 +27,6 @@ use room::{Need, Reach, Room};
 use std::cmp::Reverse;
 
 pub use crate::model::balance::{kind, status};
-pub use released::{emptied, empty};
 
 /// A new plan, or the part of it that was made before it was refused.
 #[derive(Clone, Debug, Default, PartialEq)]

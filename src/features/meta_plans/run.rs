@@ -85,15 +85,11 @@ async fn store_plan(
     .await?
 }
 
-/// Sets a meta node read-only and stores a plan that empties it and then removes it.
+/// Sets a meta node read-only, empties it and then removes it. Only one node at a time can do that
+/// with a plan, but any number without.
 ///
 /// # Errors
 /// The node is unknown; another plan has not ended; no node has room for any replica. Nothing is changed then.
-pub async fn empty_node(master: &Master, actor: &str, addr: &str) -> Result<(), Box<NoPlan>> {
-    drain_node(master, actor, addr, true).await
-}
-
-/// The same, or without a plan, which any number of nodes can do at a time.
 pub(super) async fn drain_node(
     master: &Master,
     actor: &str,
@@ -139,7 +135,7 @@ fn has_ended(state: &State, plan: &BalancePlan) -> bool {
         || plan.drained_node().is_some_and(|addr| plan.status == status::ERROR || !is_open(addr))
 }
 
-fn drain_plan(cluster: &Cluster<'_>, addr: &str) -> Result<BalancePlan, ApiError> {
+pub(super) fn drain_plan(cluster: &Cluster<'_>, addr: &str) -> Result<BalancePlan, ApiError> {
     let (state, plan) = (cluster.state, drain::meta::plan::draft(cluster, addr));
     if plan.total == 0 {
         return Ok(plan);
@@ -154,7 +150,7 @@ fn drain_plan(cluster: &Cluster<'_>, addr: &str) -> Result<BalancePlan, ApiError
     refusal.map_or(Ok(plan), Err)
 }
 
-/// Where [`empty_node`] would move each replica.
+/// Where [`drain_node`] would move each replica.
 pub(crate) fn preview_drain(
     master: &Master,
     addr: &str,
@@ -307,7 +303,7 @@ async fn migrate(master: &Master, plan: &BalancePlan, request: MetaMove, term: T
 
 /// Is the raft group complete and caught up? Its commit indexes may be 100 apart.
 async fn is_in_order(master: &Master, id: PartitionId, on: &str, replicas: usize) -> bool {
-    // An older leader would never respond. The move has verified the new replica.
+    // An old meta node would never respond. The move has verified the new replica.
     let hosts = master.state().meta_partitions.get(&id).map(|mp| mp.hosts.to_vec());
     if GROUP_CHECK.require(&master.reports(), hosts.unwrap_or_default()).is_err() {
         return true;

@@ -9,7 +9,6 @@ use crate::plan::copies::unverified;
 use crate::plan::life::Life;
 use crate::plan::margin::quorum;
 use crate::plan::moves::allowed::{lacks_replica, stalls_pair};
-use crate::plan::moves::attempts::Paused;
 use crate::plan::moves::gate::permit_meta_by_force;
 use crate::plan::partition::{Partition, is_lost, is_stuck, life, runs_raft};
 use crate::plan::volume::may_be_removed;
@@ -132,7 +131,7 @@ pub(super) fn possible_survivor<'a>(cluster: &Cluster<'a>, broken: &Broken) -> O
 /// The move keeps a partition that works from getting its missing replica.
 pub fn holds_up(dp: &DataPartition, mv: &Move, lost: &[String]) -> bool {
     let is_in_vain = mv.phase == Phase::Waiting && mv.failures > 0 && mv.task.is_decommission();
-    Paused::is(mv) || (is_in_vain && (lost.contains(&mv.to.addr) || !dp.has_host(&mv.from)))
+    mv.is_paused || (is_in_vain && (lost.contains(&mv.to.addr) || !dp.has_host(&mv.from)))
 }
 
 /// The recovery has taken a replica off this node.

@@ -37,12 +37,6 @@ pub struct Work {
     pub incomplete_meta: BTreeMap<PartitionId, String>,
 }
 
-/// As [`carry_out`], for partitions without a majority and those that lack a replica.
-pub async fn go_on(master: &Master, actor: &str, broken: &[Broken], incomplete: &[PartitionId]) {
-    let work = Work { broken: broken.to_vec(), incomplete: incomplete.to_vec(), ..Work::default() };
-    carry_out(master, actor, &work).await;
-}
-
 /// Takes the lost hosts off the partitions, one after the other, and begins one more replica of each
 /// incomplete one. Returns why steps failed.
 pub async fn carry_out(

@@ -9,7 +9,6 @@ use crate::api::route::*;
 use crate::ids::PartitionId;
 use crate::master::replica::Replicas;
 use crate::plan::partition::is_reported;
-use crate::plan::reading::Reading;
 use crate::wire::reply::{ApiError, errors};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -177,11 +176,10 @@ pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
         it.scrub_mib = within("scrubMiB", MIB, it.scrub_mib)?;
         it.verify_mib = within("verifyMiB", MIB, it.verify_mib)?;
         it.disk_mib = within("diskMiB", MIB, it.disk_mib)?;
-        let mut it: Reading = scrub.extra.part();
+        let it = &mut scrub.reading;
         it.master_mib = within("masterMiB", MIB, it.master_mib)?;
         it.scrub_disk_mib = within("scrubDiskMiB", MIB, it.scrub_disk_mib)?;
         it.meta_http_port = within("metaHttpPort", PORT, it.meta_http_port.into())? as u16;
-        scrub.extra.set_part(&it);
         Ok(())
     })
     .await?;
@@ -197,7 +195,7 @@ fn within(key: &str, range: RangeInclusive<u64>, value: u64) -> Result<u64, ApiE
 
 async fn verifiers(ctx: Ctx) -> Result<Reply, ApiError> {
     let (state, known) = (ctx.master.state(), ctx.master.verifiers());
-    let is_enabled = Reading::of(&state).verifier_port != 0;
+    let is_enabled = state.scrubber().reading.verifier_port != 0;
     let rows = state.data_nodes.values().filter(|_| is_enabled).map(|node| {
         let it = known.get(&node.addr);
         VerifierRow {
@@ -218,7 +216,7 @@ async fn set_verifiers(ctx: Ctx) -> Result<Reply, ApiError> {
 }
 
 async fn verifier_key(ctx: Ctx) -> Result<Reply, ApiError> {
-    match Reading::of(&ctx.master.state()).verifier_key.as_str() {
+    match ctx.master.state().scrubber().reading.verifier_key.as_str() {
         "" => {
             Err(ApiError::param("there is no key yet").more("run: cfs-master ctl verifier enable"))
         }

@@ -3,7 +3,6 @@
 pub(crate) mod blame;
 pub mod lists;
 pub(crate) mod restarts;
-pub(crate) mod unlisted;
 pub mod window;
 
 use crate::ids::{PartitionId, VolumeId};

@@ -2,14 +2,13 @@
 
 use super::rules::covers;
 use crate::go::GoTime;
-use crate::model::{Damage, FindingKind, PartitionKind, ScrubRun, ScrubSettings};
-use crate::plan::backups::Backups;
+use crate::model::{
+    Damage, FindingKind, MetaFinding, MetaRun, MetaScrubs, PartitionKind, Reading, ScrubRun,
+    ScrubSettings,
+};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
-use crate::plan::corrupt::Corrupt;
-use crate::plan::meta_scrub::{MetaFinding, MetaRun, MetaScrubs};
-use crate::plan::overdue::Overdue;
-use crate::plan::reading::Reading;
+use crate::plan::{meta_scrub, overdue};
 use crate::state::State;
 use crate::view::units::age;
 use crate::wire::prometheus::Page;
@@ -107,7 +106,7 @@ struct BackupsView {
 
 fn backups(state: &State) -> Vec<BackupsView> {
     let mut views = Vec::new();
-    for (node, mut all) in Backups::of(state).0 {
+    for (node, mut all) in state.scrubber().backups.0.clone() {
         all.sort_by(|a, b| a.disk.cmp(&b.disk));
         views.extend(all.chunk_by(|a, b| a.disk == b.disk).map(|it| BackupsView {
             node: node.clone(),
@@ -120,7 +119,7 @@ fn backups(state: &State) -> Vec<BackupsView> {
 
 /// Damage that all replicas share.
 fn corruptions(state: &State, only: Option<&ScrubRun>) -> Vec<FindingView> {
-    let all = Corrupt::of(state);
+    let all = &state.scrubber().corrupt;
     let covered = all.iter().filter(|(id, _)| only.is_none_or(|run| covers(state, run, *id)));
     covered
         .filter_map(|(id, it)| {
@@ -208,8 +207,8 @@ impl StatusView {
     /// Of all runs and findings, or of one run and those of its partitions.
     pub fn of(state: &State, only: Option<&ScrubRun>) -> Self {
         let all = state.scrub.as_ref().map_or(&[][..], |scrub| &scrub.runs);
-        let meta = MetaScrubs::of(state);
-        let meta_findings = meta.findings(state, only);
+        let meta = &state.scrubber().meta;
+        let meta_findings = meta_scrub::findings(state, &state.scrubber().meta, only);
         let runs =
             only.map_or(all, std::slice::from_ref).iter().map(|run| RunView::of(state, run, &meta));
         let (ended, running) = runs.partition(|run| run.ended_at.is_some());
@@ -244,8 +243,8 @@ impl StatusView {
         });
         let ScrubSettings { interval_hours, deep_interval_hours, scrub_mib, verify_mib, disk_mib } =
             state.scrub.as_ref().map(|scrub| scrub.settings).unwrap_or_default();
-        let Reading { master_mib, scrub_disk_mib, meta_http_port, .. } = Reading::of(state);
-        let overdue = Overdue::of(state);
+        let Reading { master_mib, scrub_disk_mib, meta_http_port, .. } = state.scrubber().reading;
+        let overdue = &state.scrubber().overdue;
         let is_complete = |run: &ScrubRun| {
             // By counts alone, every busy meta partition is skipped.
             let has_meta =
@@ -256,7 +255,7 @@ impl StatusView {
             ok: finding_count == 0
                 && meta_findings.is_empty()
                 && only.map_or(!overdue.has_skipped(), is_complete),
-            overdue: overdue.waiting(state).len(),
+            overdue: overdue::waiting(state).len(),
             suspected: 0,
             oldest_scrub_secs: 0,
             running,
@@ -281,7 +280,7 @@ impl StatusView {
 
     /// Adds what only the leader knows.
     pub(crate) fn at(self, state: &State, wall_secs: i64, suspected: usize) -> Self {
-        let oldest_scrub_secs = Overdue::of(state).oldest_scrub_secs(state, wall_secs);
+        let oldest_scrub_secs = overdue::oldest_scrub_secs(state, wall_secs);
         Self { suspected, oldest_scrub_secs, ..self }
     }
 
@@ -363,12 +362,12 @@ pub fn gauges(page: &mut Page, state: &State) {
     for (label, certain) in [("true", true), ("false", false)] {
         let findings = state.damage.values().flat_map(|damage| &damage.findings);
         let count = findings.filter(|finding| finding.certain == certain).count()
-            + Corrupt::of(state).iter().filter(|it| it.1.certain == certain).count();
+            + state.scrubber().corrupt.iter().filter(|it| it.1.certain == certain).count();
         page.gauge("scrub_findings", &[("certain", label)], count as f64);
     }
 }
 
 pub(crate) fn age_gauge(page: &mut Page, cluster: &Cluster<'_>) {
-    let secs = Overdue::of(cluster.state).oldest_scrub_secs(cluster.state, cluster.wall_secs);
+    let secs = overdue::oldest_scrub_secs(cluster.state, cluster.wall_secs);
     page.gauge("scrub_oldest_age_seconds", &[], secs as f64);
 }

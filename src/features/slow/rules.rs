@@ -3,12 +3,12 @@
 pub mod leaders;
 pub mod samples;
 
-use crate::model::{DutyMode, PartitionKind};
+use crate::model::own::slow::{Device, Mark, Marks, Steering};
+use crate::model::{Duty, DutyMode, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::autopilot::record_of;
 use crate::plan::cluster::Cluster;
 use crate::plan::placement::machine;
-use crate::plan::slow::{self, Device, Mark, Marks, Steering};
 use crate::state::State;
 use samples::Samples;
 use std::collections::BTreeSet;
@@ -33,7 +33,7 @@ fn kind_of(state: &State, device: &Device) -> Option<PartitionKind> {
 /// The marks that follow from the samples.
 pub fn judge(cluster: &Cluster<'_>, samples: &Samples) -> Marks {
     let record = record_of(cluster.state);
-    if slow::mode(&record) == DutyMode::Off {
+    if record.settings.mode(Duty::Slow) == DutyMode::Off {
         return Marks::default();
     }
     let (mut marks, since) = (cluster.reports.slow().0.clone(), cluster.wall_secs);
@@ -66,7 +66,7 @@ pub fn judge(cluster: &Cluster<'_>, samples: &Samples) -> Marks {
         it.steering = if samples.normal_secs(&it.device, cluster.now) >= it.probation_secs() {
             (it.since, it.relapses) = (since, it.relapses.saturating_add(is_avoided.into()));
             Steering::Recovered
-        } else if slow::mode(&record) != DutyMode::On {
+        } else if record.settings.mode(Duty::Slow) != DutyMode::On {
             Steering::NotOn
         } else if is_avoided {
             Steering::Avoided

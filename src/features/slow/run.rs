@@ -6,10 +6,10 @@ use crate::ids::Term;
 use crate::master::Master;
 use crate::master::cleanup::still_leads;
 use crate::master::leaders::ask_to_lead;
-use crate::model::{DutyMode, PartitionKind};
+use crate::model::own::slow::Marks;
+use crate::model::{Duty, DutyMode, PartitionKind};
 use crate::nodes::{CallError, ping};
 use crate::plan::autopilot::record_of;
-use crate::plan::slow::{self, Marks};
 use futures::future::join_all;
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub async fn detect(master: &Master) {
         return;
     }
     let memory = master.live().features.slow.clone();
-    let groups = match slow::mode(&record_of(&master.state())) {
+    let groups = match record_of(&master.state()).settings.mode(Duty::Slow) {
         DutyMode::Off => Vec::new(),
         _ => memory.lock().samples.next_round(&master.moment().view(&master.reports())),
     };
@@ -63,9 +63,7 @@ async fn publish(master: &Master, marks: Marks) {
     if marks == before {
         return;
     }
-    if let Err(why) =
-        master.edit_autopilot_part("slow nodes", |it: &mut Marks| it.clone_from(&marks)).await
-    {
+    if let Err(why) = master.edit_autopilot("slow nodes", |it| it.slow.clone_from(&marks)).await {
         return tracing::info!(%why, "failed to record slow nodes: will retry");
     }
     let (state, mut live) = (master.state(), master.live());

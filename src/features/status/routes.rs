@@ -4,8 +4,8 @@ pub(crate) mod console;
 
 use super::run::{drain_ends, standing};
 use super::views::{
-    DiskRow, Event, NodeDetails, NodeRow, Order, Outlook, PartitionList, PartitionRow, Selection,
-    Summary, Top, VolumeRow, Work, ZoneRow,
+    ClusterStatus, DiskRow, Event, NodeDetails, NodeRow, Order, PartitionList, PartitionRow,
+    Selection, Summary, Top, VolumeRow, Work, ZoneRow,
 };
 use crate::api::handlers::look;
 use crate::api::handlers::named::{self, Among, Pattern};
@@ -122,7 +122,7 @@ async fn predict(ctx: &Ctx, all: Vec<&mut Work>) {
         all.into_iter().for_each(|it| {
             it.take_end(&ends, cluster.wall_secs);
             it.explain_stall(cluster, |mv| {
-                ctx.master.live().moves.waits_for(mv).map(|it| it.why.clone())
+                ctx.master.live().moves.waits_for(mv).map(ToString::to_string)
             })
         })
     });
@@ -146,7 +146,7 @@ async fn summary(ctx: Ctx) -> Result<Reply, ApiError> {
         None if ctx.master.config.protection_off => "off: the leader has protectionOff set".into(),
         None => crate::view::protection::stage_text(&state, summary.at),
     };
-    Ok(Reply::ok(&Outlook::of(summary, &zone_rows(&ctx), &state, access)))
+    Ok(Reply::ok(&ClusterStatus::of(summary, &zone_rows(&ctx), &state, access)))
 }
 
 fn count(p: &Params) -> Result<usize, ApiError> {

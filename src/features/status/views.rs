@@ -23,7 +23,7 @@ pub use {
     events::Event,
     group::{GroupStatus, LastKnown, MasterRow},
     top::{Busy, Top},
-    zones::{Outlook, Pool, ZoneRow},
+    zones::{ClusterStatus, Pool, ZoneRow},
 };
 
 /// The words whose condition holds.

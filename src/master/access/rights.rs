@@ -7,11 +7,9 @@ use crate::master::caller::caller_text;
 use crate::master::stages;
 use crate::master::users::random_text;
 use crate::model::protection::contains;
-use crate::model::record::Extension;
 use crate::model::{Key, Mode, Proof, Protection, Right, Role};
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, errors, quoted};
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -39,20 +37,6 @@ pub struct Grant {
     pub volume: String,
     /// Unix seconds; 0: it has no end.
     pub until: i64,
-}
-
-/// Part of a [`Right`]. An earlier release ignores it, and so grants less.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct RelaysBrowsers(bool);
-
-impl Extension for RelaysBrowsers {
-    const NAME: &'static str = "relays-browsers";
-}
-
-/// The address is that of a server which forwards its users' headers, so the role also applies to
-/// requests that look like a browser's.
-pub(crate) fn relays_browsers(right: &Right) -> bool {
-    right.extra.part::<RelaysBrowsers>().0
 }
 
 /// Gives a role, in place of the one that `name` had. Returns the token of a new one.
@@ -110,7 +94,7 @@ pub(crate) async fn grant_with(
                 by: caller_text(),
                 ..Right::default()
             };
-            right.extra.set_part(&RelaysBrowsers(is_relay));
+            right.relays_browsers = is_relay;
             if right.role() != Role::Admin || !right.is_valid(now) {
                 leaves_an_admin(state, txn, &Key::Right(*proof, name.clone()), now)?;
             }

@@ -3,13 +3,13 @@
 use crate::ids::Term;
 use crate::limits;
 use crate::master::Master;
-use crate::master::moves::backups::edit_scrub_part;
+use crate::master::moves::backups::edit_scrub;
 use crate::master::moves::replicas::{asked_now, start};
+use crate::model::own::overdue::Restart;
 use crate::model::{
     DataPartition, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase, Task,
 };
 use crate::plan::adoption::{ACTOR, Group, Step};
-use crate::plan::overdue::{Overdue, Restart};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors};
@@ -56,7 +56,7 @@ fn owe_scrubs<'a>(
     let nodes = state.data_nodes.values().map(|it| &it.addr).chain(hosts).cloned().collect();
     let restart = Restart { nodes, is_adoption: true, ..Restart::default() };
     let ids = adopted.iter().map(|(id, _)| *id..id + 1).collect();
-    edit_scrub_part(txn, |it: &mut Overdue| it.add_restart_of(restart, ids, wall));
+    edit_scrub(txn, |it| it.overdue.add_restart_of(restart, ids, wall));
 }
 
 fn subject(step: &Step) -> Option<PartitionKey> {

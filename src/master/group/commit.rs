@@ -10,7 +10,6 @@ use crate::marks::Branch;
 use crate::master::Master;
 use crate::master::speculative::Prepared;
 use crate::master::{audit, caller, setting_history};
-use crate::model::record::Extension;
 use crate::model::{Autopilot, GroupVersion, Key};
 use crate::mutants::mutant;
 use crate::raft::{Draft, ProposeError, Refusal};
@@ -86,16 +85,16 @@ impl Master {
         committed.await
     }
 
-    /// Changes a part of the autopilot's record. Nothing is stored while a master may lack that record.
-    pub(crate) async fn edit_autopilot_part<T: Extension>(
+    /// Changes the autopilot's record. Nothing is stored while a master may lack that record.
+    pub(crate) async fn edit_autopilot(
         &self,
         actor: &str,
-        edit: impl Fn(&mut T) + Send + Sync,
+        edit: impl Fn(&mut Autopilot) + Send + Sync,
     ) -> Result<(), ApiError> {
         let edited = self.commit_record(actor, |txn| {
             let stored = txn.read::<Autopilot>(&Key::Autopilot.to_string()).unwrap_or_default();
             let mut record = Autopilot::clone(&stored);
-            record.extra.edit(&edit);
+            edit(&mut record);
             (txn.base().group_version() >= GroupVersion::AUTOPILOT).then_some(record)
         });
         edited.await

@@ -6,7 +6,6 @@
 
 use crate::env::storage::{Pair, each_piece, piece_after};
 use crate::env::{Batch, BoxFuture, Durability, Op, Store, StoreError, Tasks};
-use crate::features::hooks::unreadable_parts;
 use crate::ids::{Index, Term};
 use crate::limits::work;
 use crate::model::key;
@@ -124,8 +123,8 @@ impl Machine {
         published.set(state.clone());
         let damage = state.check_seal().err().filter(|_| !mutant!("a damaged store is trusted"));
         let damage = damage.map(|why| format!("storeDir is damaged: {why}"));
-        // A snapshot replaces a damaged store, with its parts.
-        if let (Some((key, value)), None) = (unreadable_parts(&state).pop(), &damage) {
+        // A snapshot replaces a damaged store, with its records.
+        if let (Some((key, value)), None) = (state.unreadable_safeguard(), &damage) {
             return Err(LoadError::Damaged { key, value }.into());
         }
         Ok((Self { store, state, published: published.clone(), damage }, published))

@@ -110,7 +110,7 @@ impl Standby {
 }
 
 fn handover(state: &State) -> Handover {
-    state.autopilot.as_ref().map(|it| it.extra.part()).unwrap_or_default()
+    state.autopilot.as_ref().map(|it| it.handover.clone()).unwrap_or_default()
 }
 
 /// Keeps the reason up to date for a term.
@@ -234,7 +234,7 @@ async fn record_confirmation(master: &Master) -> bool {
         let mut record = Arc::unwrap_or_clone(
             txn.read::<Autopilot>(&Key::Autopilot.to_string()).unwrap_or_default(),
         );
-        record.extra.edit(|it: &mut Handover| it.is_unconfirmed = false);
+        record.handover.is_unconfirmed = false;
         txn.put(record);
         Ok(())
     });

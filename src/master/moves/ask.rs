@@ -230,13 +230,6 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
             removal::compare(Target { master, mv, from }).await.into()
         }
         Ask::Verify { from } => verify::verify(Target { master, mv, from }).await.into(),
-        Ask::Repair { from, .. } => {
-            copy::copy(Target { master, mv, from: std::slice::from_ref(from) }).await.into()
-        }
-        Ask::EndRepair { .. } => {
-            super::repairing::end_repairing(master, id).await;
-            Answer::Done(String::new())
-        }
         Ask::Delete { on, force, lead: first } => {
             let answer = hosts.delete(on, *force).await;
             if let Some(first) = first

@@ -5,14 +5,13 @@ use super::replicas::{asked, performing, start};
 use super::requests::Requests;
 use super::{Deletion, MetaMove};
 use crate::model::{
-    Autopilot, DataPartition, DecommissionType, Duty, Key, Move, PartitionKind, RestoreReplica,
-    Task,
+    Autopilot, Cause, DataPartition, DecommissionType, Duty, Key, Move, PartitionKind,
+    RestoreReplica, Task,
 };
-use crate::plan::autopilot::{Cause, Decision, Kept, Proposal, record_of};
+use crate::plan::autopilot::{Decision, Proposal, record_of};
 use crate::plan::life::Life;
 use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
-use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::Rank;
 use crate::plan::partition::{is_stuck, life, live_hosts};
 use crate::state::{State, Txn};
@@ -73,7 +72,7 @@ impl Requests<'_> {
                 to_disk: it.to_disk.clone(),
                 ..Move::clone(&mv)
             };
-            mv.extra.edit(|origin: &mut Origin| origin.cause = Some(it.cause));
+            mv.origin.cause = Some(it.cause);
             txn.put(mv);
         }
         Ok(())
@@ -125,7 +124,7 @@ impl Requests<'_> {
         }
         // The planner proposes that only where the operator has allowed it.
         let raft_force = dp.hosts.len() == 2 && life(&self.cluster, &dp, &it.from) == Life::Dead;
-        if raft_force && !Kept::of(&record_of(self.cluster.state)).heals_pairs {
+        if raft_force && !record_of(self.cluster.state).healing.heals_pairs {
             return Err(outdated());
         }
         // Nodes copy from the first host.

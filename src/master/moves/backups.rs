@@ -5,23 +5,20 @@ use crate::ids::{PartitionId, Term};
 use crate::master::Master;
 use crate::master::cleanup::still_leads;
 use crate::master::heartbeat::{may_have_set_aside, send_heartbeat_now};
-use crate::model::record::Extension;
-use crate::model::{Key, PartitionKind, Scrub};
+use crate::model::{Backups, Key, PartitionKind, Scrub};
 use crate::mutants::mutant;
-use crate::plan::backups::{Backups, Undoable, are_all_held};
-use crate::plan::corrupt::Corrupt;
-use crate::plan::overdue::Overdue;
+use crate::plan::backups::{are_all_held, deletable, is_needed, release};
 use crate::state::Txn;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::request::DiskRequest;
 use crate::wire::task::Subject;
 
-/// Changes a part of the scrubber's record.
-pub(crate) fn edit_scrub_part<T: Extension>(txn: &mut Txn, edit: impl FnOnce(&mut T)) {
+/// Changes the scrubber's record.
+pub(crate) fn edit_scrub(txn: &mut Txn, edit: impl FnOnce(&mut Scrub)) {
     let before = txn.read::<Scrub>(&Key::Scrub.to_string()).unwrap_or_default();
     let mut scrub = Scrub::clone(&before);
-    scrub.extra.edit(edit);
+    edit(&mut scrub);
     if scrub != *before && txn.base().verifies() {
         txn.put(scrub);
     }
@@ -30,7 +27,7 @@ pub(crate) fn edit_scrub_part<T: Extension>(txn: &mut Txn, edit: impl FnOnce(&mu
 async fn edit(master: &Master, edit: &(dyn Fn(&mut Backups) + Sync)) -> Result<(), ApiError> {
     master
         .commit("backups of replicas", |_, txn| {
-            edit_scrub_part(txn, edit);
+            edit_scrub(txn, |scrub| edit(&mut scrub.backups));
             Ok(())
         })
         .await
@@ -45,12 +42,11 @@ pub(super) async fn record(
     let moment = master.moment();
     let state = &moment.state;
     let left = state.leftovers.get(&(PartitionKind::Data, id, addr.to_owned()));
-    let Some(backup) = left.and_then(|it| it.extra.part::<Undoable>().0) else { return Ok(None) };
-    if !backup.is_needed(&moment.view(&master.reports()), &Overdue::of(state), &Corrupt::of(state))
-    {
+    let Some(backup) = left.and_then(|it| it.backup.as_ref()) else { return Ok(None) };
+    if !is_needed(&moment.view(&master.reports()), backup) {
         return Ok(Some(false));
     }
-    let known = Backups::of(state).0.remove(addr).unwrap_or_default();
+    let known = state.scrubber().backups.0.get(addr).cloned().unwrap_or_default();
     if known.iter().all(|it| it.is_released) {
         send_heartbeat_now(master, PartitionKind::Data, addr);
     }
@@ -66,7 +62,7 @@ pub(crate) async fn round(master: &Master, term: Term) {
         let reports = &master.live().reports;
         reports.presumes(master.env.now().0) || reports.lag.is_behind()
     };
-    if !Backups::of(&master.state()).0.is_empty()
+    if !master.state().scrubber().backups.0.is_empty()
         && !may_miss_restarts
         && let Err(why) = delete_released(master, term).await
     {
@@ -78,18 +74,18 @@ async fn delete_released(master: &Master, term: Term) -> Result<(), ApiError> {
     // Every restart that these reports show has to be on record.
     let reports = master.reports();
     hooks::record_restarts(master).await?;
-    edit(master, &|all| all.release(&master.moment().view(&reports))).await?;
+    edit(master, &|all| release(&master.moment().view(&reports), all)).await?;
     if are_all_held(&master.state(), master.env.wall().secs()) {
         return Ok(());
     }
     let deletable = || {
         let state = master.state();
-        Backups::of(&state).deletable(&state)
+        deletable(&state)
     };
     for place @ (addr, disk) in &deletable() {
         // Mounts may have changed since the backups were recorded.
         let mut there = reports.data_node(addr).into_iter().flat_map(|it| &it.backup_partitions);
-        let known = Backups::of(&master.state()).0.remove(addr).unwrap_or_default();
+        let known = master.state().scrubber().backups.0.get(addr).cloned().unwrap_or_default();
         let is_needed = |id| known.iter().any(|it| it.partition == id && !it.is_released);
         let is_misplaced = there.any(|it| it.disk == *disk && is_needed(it.partition_id))
             && !mutant!("backups stay under their path");

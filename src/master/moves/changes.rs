@@ -1,24 +1,20 @@
 //! Changes of the records for moves. Each is one transaction, which fails if the move has changed.
 
 use super::{Master, decide, displace};
-use crate::go;
 use crate::ids::Term;
-use crate::limits;
 use crate::master::moves::repairing::end_repairing;
 use crate::model::{
     Damage, DataPartition, Ending, InternedList, Key, Leftover, MetaPartition, Move, PartitionKey,
     PartitionKind, PastMove, Phase,
 };
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::HiddenSource;
-use crate::plan::fence::Fence;
 use crate::plan::moves::movable::{Effect, Stamp, apply_change};
-use crate::plan::moves::precedence::Displaced;
 use crate::plan::moves::{LATE_MAX, MoveChange};
 use crate::plan::writes::AFTERMATH_MAX_SECS;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
+use crate::{go, limits};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::sync::Arc;
@@ -143,7 +139,7 @@ pub fn make_unless_overtaken(
     let is_same = |now: &Arc<Move>| match change {
         MoveChange::Begin { .. } => {
             let mut decided = Move { to_disk: mv.to_disk.clone(), ..Move::clone(now) };
-            decided.extra.set_part(&Fence::of(mv));
+            decided.fence = mv.fence;
             decided == *mv
         }
         _ => **now == *mv,
@@ -185,21 +181,21 @@ pub(crate) fn make(
             let is_stale =
                 state.data_partitions.get(&mv.partition).is_some_and(|it| it.stale.is_some());
             if is_stale || state.damage.contains_key(&mv.partition) {
-                now.extra.set_part(&HiddenSource(true));
+                now.has_hidden_source = true;
             }
         } else if let Some(earlier) = state.leftovers.get(&(key.0, key.1, left.addr.clone())) {
             left.force |= earlier.force;
-            left.extra = earlier.extra.clone();
+            left.backup.clone_from(&earlier.backup);
         }
         txn.put(left);
     }
     // A replica may still be hidden when the move has ended, and the new host may have no repairing flag.
     if *change == MoveChange::Joined
-        && Fence::of(mv).is_on
+        && mv.fence.is_on
         && let Some(damage) = txn.read::<Damage>(&Key::Damage(mv.partition).to_string())
     {
         let mut damage = Damage::clone(&damage);
-        Fence::turn_on(&mut damage.extra);
+        damage.fence.is_on = true;
         txn.put(damage);
     }
     if let Some(addr) = &effect.confirmed {
@@ -225,7 +221,7 @@ pub(super) fn remember(
     ending: Ending,
     wall_secs: i64,
 ) {
-    last.extra.remove_part::<Displaced>();
+    last.displaced = None;
     let over = (state.past_moves.len() + 1).saturating_sub(limits::moves_remembered());
     let lately = wall_secs.saturating_sub(AFTERMATH_MAX_SECS.max(LATE_MAX.as_secs() as i64));
     // A long move has a low number, but its partition refuses appends after it like any other.

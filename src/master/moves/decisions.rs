@@ -19,7 +19,7 @@ use crate::plan::moves::meta::{self, target};
 use crate::plan::moves::movable::{Effect, Stamp};
 use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::queue::{self, Loads};
-use crate::plan::moves::{Action, AfterAnswer, Answer, Ask, MoveChange, MoveView, Next};
+use crate::plan::moves::{Action, AfterAnswer, Answer, Ask, MoveChange, MoveView};
 use crate::plan::moves::{allowed, leftover};
 use crate::plan::placement::Random;
 use crate::plan::waits::Reason;
@@ -92,7 +92,7 @@ impl Decisions<'_> {
                 Action::Begin => may_begin = true,
                 Action::Wait(reason, until) => {
                     waits(until);
-                    self.live.moves.progress(mv).set_wait(Some((reason, until)));
+                    self.live.moves.progress(mv).wait = Some(reason);
                 }
                 _ => due.push(Job::Move(*key)),
             }
@@ -120,18 +120,13 @@ impl Decisions<'_> {
         (due, look_at)
     }
 
-    /// The partition's move, and its next step.
-    pub fn next(&mut self, key: PartitionKey) -> Option<(Arc<Move>, Next)> {
-        self.take_action(key).map(|(mv, action)| (mv, action.into()))
-    }
-
-    /// [`Self::action`] for the executor: operators are shown its wait, or none.
-    pub(super) fn take_action(&mut self, key: PartitionKey) -> Option<(Arc<Move>, Action)> {
+    /// The partition's move and its next step, for the executor: operators are shown its wait, or none.
+    pub fn take_action(&mut self, key: PartitionKey) -> Option<(Arc<Move>, Action)> {
         let (mv, action) = self.action(key)?;
-        self.live.moves.progress(&mv).set_wait(match &action {
-            Action::Wait(reason, until) => Some((reason.clone(), *until)),
+        self.live.moves.progress(&mv).wait = match &action {
+            Action::Wait(reason, _) => Some(reason.clone()),
             _ => None,
-        });
+        };
         Some((mv, action))
     }
 
@@ -259,7 +254,7 @@ impl Decisions<'_> {
                     _ => continue,
                 };
             match (admitted, drains.disk(key)) {
-                (Err(reason), _) => live.moves.progress(mv).set_wait(Some((reason, None))),
+                (Err(reason), _) => live.moves.progress(mv).wait = Some(reason),
                 (Ok(change @ MoveChange::Begin { .. }), disk) => {
                     let mut mv = Move::clone(mv);
                     disk.into_iter().for_each(|disk| disk.clone_into(&mut mv.to_disk));
@@ -296,7 +291,7 @@ impl Decisions<'_> {
     pub fn leftover(&mut self, key: &LeftoverKey) -> Option<(Arc<Leftover>, leftover::Step)> {
         let left = self.moment.state.leftovers.get(key)?.clone();
         let known = *self.live.moves.known(key, self.moment.now);
-        let step = leftover::next(&left, &known, &self.situation(&left, &known));
+        let step = leftover::step(&left, &known, &self.situation(&left, &known)).ok()?;
         Some((left, step))
     }
 

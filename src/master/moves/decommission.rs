@@ -7,7 +7,6 @@ use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::Master;
 use crate::model::{DataPartition, Key, Move, PartitionKey, PartitionKind, Phase};
-use crate::plan::moves::attempts::Paused;
 use crate::plan::moves::fields;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::state::{State, Txn};
@@ -138,7 +137,7 @@ pub(crate) async fn pause_move(
                 && now.phase == mv.phase
             {
                 txn.put(DataPartition { is_recover: false, ..DataPartition::clone(&dp) });
-                put_derived(txn, Paused::set(&now, true));
+                put_derived(txn, now.with_pause(true));
             }
             Ok(())
         })
@@ -182,9 +181,8 @@ pub async fn cancel_moves_of(
     master.moves.tell();
     let after = master.state();
     for mv in keys.iter().filter_map(|key| after.moves.get(key)) {
-        let was_paused =
-            before.moves.get(&(mv.kind, mv.partition)).is_some_and(|it| Paused::is(it));
-        if mv.phase == Phase::Repairing && was_paused && !Paused::is(mv) {
+        let was_paused = before.moves.get(&(mv.kind, mv.partition)).is_some_and(|it| it.is_paused);
+        if mv.phase == Phase::Repairing && was_paused && !mv.is_paused {
             // On failure the copy times out, and the move tries another node.
             let _ = stop_repair(master, mv.partition, &mv.to.addr, false).await;
         }

@@ -1,13 +1,12 @@
 //! What the records keep of a data replica that has left: its backup, and the damage that only it showed.
 
-use super::backups::edit_scrub_part;
+use super::backups::edit_scrub;
 use crate::ids::PartitionId;
-use crate::model::{Damage, FindingKind, Key, Leftover, Move, PartitionKind};
+use crate::model::{Damage, FindingKind, Key, Leftover, Move, PartitionKind, Retention};
 use crate::mutants::mutant;
-use crate::plan::backups::{Backups, Retention, Undoable};
+use crate::plan::backups;
 use crate::plan::copies::stale_heir;
-use crate::plan::corrupt::Corrupt;
-use crate::plan::moves::gate::{self, Forced};
+use crate::plan::moves::gate;
 use crate::plan::moves::precedence::RECOVER;
 use crate::state::{State, Txn};
 
@@ -21,13 +20,13 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
         hold_pending_backups(state, txn, id);
     }
     let retention = if gate::loses_last_witness(state, dp, mv) {
-        edit_scrub_part(txn, |it: &mut Backups| it.hold_until_timeout(id));
+        edit_scrub(txn, |it| it.backups.hold_until_timeout(id));
         Some(Retention::UntilTimeout)
     } else {
         gate::retention(state, dp, mv)
     };
     if let Some(retention) = retention {
-        Undoable::mark(left, dp, retention, mv.transfer.bytes_copied);
+        backups::keep(left, dp, retention, mv.transfer.bytes_copied);
     }
     if let Some(heir) = stale_heir(state, dp)
         && let Some(mut dp) = txn.data_partition(id).as_deref().cloned()
@@ -35,16 +34,16 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
         dp.stale.iter_mut().for_each(|it| it.hosts.push(heir.to_owned()));
         txn.put(dp);
     }
-    if Corrupt::of(state).0.contains_key(&id.0) {
-        edit_scrub_part(txn, |it: &mut Corrupt| it.forget(id, &mv.from));
+    if state.scrubber().corrupt.0.contains_key(&id.0) {
+        edit_scrub(txn, |it| it.corrupt.forget(id, &mv.from));
     }
     let key = Key::Damage(id).to_string();
     let Some(mut damage) = txn.read::<Damage>(&key).as_deref().cloned() else { return };
     let hosts = Vec::from_iter(dp.hosts.iter().filter(|it| **it != mv.from).cloned());
     if !gate::has_heir(mv) && !mutant!("damage ends with its witness") {
         let old = Vec::from_iter(hosts.iter().filter(|it| **it != mv.to.addr).cloned());
-        let is_chosen = mv.extra.part::<Forced>().0 && mv.actor != RECOVER;
-        edit_scrub_part(txn, |it: &mut Corrupt| it.inherit(&mut damage, &mv.from, &old, is_chosen));
+        let is_chosen = mv.is_forced && mv.actor != RECOVER;
+        edit_scrub(txn, |it| it.corrupt.inherit(&mut damage, &mv.from, &old, is_chosen));
     }
     // Until they are judged again, any host may be the last one with a version.
     for it in damage.findings.iter_mut().filter(|it| !it.certain && it.kind == FindingKind::Differs)
@@ -65,9 +64,7 @@ fn hold_pending_backups(state: &State, txn: &mut Txn, id: PartitionId) {
     for addr in state.leftovers_of(PartitionKind::Data, id) {
         let key = Key::Leftover(PartitionKind::Data, id, addr.clone()).to_string();
         let Some(mut left) = txn.read::<Leftover>(&key).as_deref().cloned() else { continue };
-        left.extra.edit(|it: &mut Undoable| {
-            it.0.iter_mut().for_each(|it| it.retention = Retention::UntilTimeout)
-        });
+        left.backup.iter_mut().for_each(|it| it.retention = Retention::UntilTimeout);
         txn.put(left);
     }
 }
@@ -97,13 +94,13 @@ mod small_worlds {
             ]);
             let (task, from) = (choose.one([Task::Remove, Task::Replace]), dp.hosts[0].clone());
             let mut mv = Move { partition, task, from, actor: actor.into(), ..Move::default() };
-            mv.extra.set_part(&Forced(is_forced));
+            mv.is_forced = is_forced;
 
             let mut txn = Txn::new(&world.state);
             record(&world.state, &mut txn, &mv, &mut Leftover::default());
             let still_differ = txn.read::<Damage>(&Key::Damage(partition).to_string()).is_some();
             assert_eq!(still_differ, odd != mv.from, "{odd} differs: {mv:?}");
-            edit_scrub_part(&mut txn, |it: &mut Corrupt| {
+            edit_scrub(&mut txn, |it: &mut Corrupt| {
                 let may_be_lost = odd == mv.from && !is_verdict;
                 assert_eq!(it.iter().count(), usize::from(may_be_lost), "{odd} differs: {mv:?}");
             });

@@ -3,9 +3,10 @@
 use super::changes::remember;
 use super::import::read_move;
 use crate::ids::PartitionId;
-use crate::model::{DataPartition, Ending, Key, Move, PartitionKind};
+use crate::model::{DataPartition, Displaced, Ending, Key, Move, PartitionKind};
 use crate::plan::moves::drain::disk;
-use crate::plan::moves::precedence::{Displaced, Rank, yields};
+use crate::plan::moves::precedence;
+use crate::plan::moves::precedence::{Rank, yields};
 use crate::state::{State, Txn};
 
 /// A request that may start a move of a data partition.
@@ -32,7 +33,7 @@ pub(super) fn displacing<T>(
     let queued = read_move(txn, id).filter(|mv| yields(state, mv, claim.rank, claim.replaced));
     let Some((queued, before)) = queued.zip(txn.data_partition(id)) else { return request(txn) };
     let mut dp = DataPartition::clone(&before);
-    let mut displaced = Displaced::take(&mut dp, &queued);
+    let mut displaced = Some(Box::new(precedence::displace(&mut dp, &queued)));
     txn.delete::<Move>(&key(id));
     txn.put(dp);
     let outcome = request(txn);
@@ -43,12 +44,10 @@ pub(super) fn displacing<T>(
     };
     // The autopilot plans again.
     if queued.duty.is_some() {
-        displaced = Displaced::behind(&queued).unwrap_or_default();
+        displaced.clone_from(&queued.displaced);
         remember(state, txn, Move::clone(&queued), Ending::Cancelled, claim.wall_secs);
     }
-    let mut new = Move::clone(&new);
-    new.extra.set_part(&displaced);
-    txn.put(new);
+    txn.put(Move { displaced, ..Move::clone(&new) });
     outcome
 }
 
@@ -58,13 +57,13 @@ pub(super) fn restore(state: &State, txn: &mut Txn, ended: &Move, wall_secs: i64
     match txn.data_partition(ended.partition).as_deref().cloned() {
         Some(mut dp) => {
             let before = dp.clone();
-            txn.put(displaced.restore(state, &mut dp, wall_secs));
+            txn.put(precedence::requeue(displaced, state, &mut dp, wall_secs));
             disk::keep_failure(txn, &before, &dp);
             txn.put(dp);
         }
         None => {
-            remember(state, txn, displaced.queued().clone(), Ending::PartitionGone, wall_secs);
-            restore(state, txn, displaced.queued(), wall_secs);
+            remember(state, txn, displaced.mv.clone(), Ending::PartitionGone, wall_secs);
+            restore(state, txn, &displaced.mv, wall_secs);
         }
     }
 }
@@ -78,14 +77,14 @@ pub(crate) fn cancel(
     wall_secs: i64,
 ) -> bool {
     let mut has_any = false;
-    for (first, displaced) in Displaced::all(state).filter(|(_, it)| meant(it)) {
+    for (first, displaced) in precedence::all_displaced(state).filter(|(_, it)| meant(it)) {
         let Some(mut first) = txn.read::<Move>(&key(first.partition)).as_deref().cloned() else {
             continue;
         };
-        let number = displaced.queued().number;
+        let number = displaced.mv.number;
         if txn
             .data_partition(first.partition)
-            .is_some_and(|dp| displaced.outlasts_cancellation(&dp))
+            .is_some_and(|dp| precedence::outlasts_cancellation(&displaced, &dp))
         {
             Displaced::mark_cancelled(&mut first, number);
         } else if let Some(removed) = Displaced::remove(&mut first, number) {

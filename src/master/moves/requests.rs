@@ -13,8 +13,8 @@ use crate::ids::{NodeId, PartitionId, Term};
 use crate::master::Master;
 use crate::master::version::require_verification;
 use crate::model::{
-    DataPartition, Ending, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind,
-    Phase, RestoreReplica, Task,
+    DataPartition, Ending, InternedList, Key, MetaPartition, Move, Origin, PartitionKey,
+    PartitionKind, Phase, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
 use crate::plan::capability::may_copy;
@@ -22,11 +22,9 @@ use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::{Chooser, NewReplica, Site};
 use crate::plan::fence;
 use crate::plan::life::Life;
-use crate::plan::moves::attempts::Paused;
-use crate::plan::moves::gate::{Forced, may_be_expelled};
+use crate::plan::moves::gate::may_be_expelled;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::{Stamp, has_old_replica};
-use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::room::Incoming;
 use crate::plan::moves::{MoveChange, allowed, fields, meta};
@@ -118,15 +116,15 @@ impl Requests<'_> {
                 let mut repairs_on = None;
                 if let Some(mv) = under_way {
                     repairs_on = (mv.phase == Phase::Repairing).then(|| mv.to.addr.clone());
-                    let origin = Origin { kind: request.kind, ..Origin::of(&mv) };
+                    let origin = Origin { kind: request.kind, ..mv.origin.clone() };
                     let verifies_bytes = mv.verifies_bytes || request.verifies_bytes;
                     let mut mv =
-                        Move { weight: request.weight, verifies_bytes, ..Paused::set(&mv, false) };
+                        Move { weight: request.weight, verifies_bytes, ..mv.with_pause(false) };
                     // An attempt in progress keeps its number: the executor's doubts are filed under it.
                     if mv.phase == Phase::Waiting && mv.failures > 0 {
                         (mv.failures, mv.asked) = (0, cluster.wall_secs);
                     }
-                    mv.extra.set_part(&origin);
+                    mv.origin = origin;
                     txn.put(DataPartition {
                         decommission_term: request.term,
                         ..DataPartition::clone(&dp)
@@ -238,7 +236,7 @@ impl Requests<'_> {
         }
         let from_id = member_id(&dp.peers, addr).unwrap_or(node.id);
         let mut base = Move { raft_force: how.raft_force, ..asked(&dp, actor, wall, term) };
-        base.extra.set_part(&Forced(how.force));
+        base.is_forced = how.force;
         txn.put(DataPartition { offline_peer_id: from_id.0, ..(*dp).clone() });
         start(txn, removal(addr, from_id, base)).map_err(|_| performing())
     }
@@ -277,7 +275,7 @@ impl Requests<'_> {
         let node = txn.meta_node_by_addr(addr).ok_or_else(|| meta::allowed::unknown(addr))?;
         let from_id = member_id(&mp.peers, addr).unwrap_or(node.id);
         let mut mv = removal(addr, from_id, asked_meta(&mp, actor, wall, term));
-        mv.extra.set_part(&Forced(force));
+        mv.is_forced = force;
         txn.put(MetaPartition { offline_peer_id: from_id.0, ..MetaPartition::clone(&mp) });
         start(txn, mv).map_err(|()| moving())
     }
@@ -354,8 +352,8 @@ impl Requests<'_> {
             let change =
                 MoveChange::Finish { ending: Ending::Cancelled, why: None, confirmed: false };
             make(self.cluster.state, txn, &change, &mv, &self.stamp());
-        } else if goes_on && Paused::is(&mv) {
-            put_derived(txn, Move { cancelled: true, ..Paused::set(&mv, false) });
+        } else if goes_on && mv.is_paused {
+            put_derived(txn, Move { cancelled: true, ..mv.with_pause(false) });
         } else if !mv.cancelled {
             txn.put(Move { cancelled: true, ..Move::clone(&mv) });
         }

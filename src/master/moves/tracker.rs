@@ -6,9 +6,9 @@ use crate::env::Mono;
 use crate::ids::Term;
 use crate::master::live::Live;
 use crate::model::{Move, PartitionKey, Phase};
+use crate::plan::moves::Memory;
 use crate::plan::moves::leftover::Known;
 use crate::plan::moves::reservations::Reservations;
-use crate::plan::moves::{Memory, Wait};
 use crate::plan::waits::Reason;
 use crate::state::State;
 use crate::wire::reply::ApiError;
@@ -45,17 +45,7 @@ pub(super) struct MoveProgress {
     pub(super) sources: Sources,
     /// The failures of the move after its last search for a target in vain.
     pub(super) lacked_target: Option<u32>,
-    /// With its text, which the released [`MoveTracker::waits_for`] lends.
-    wait: Option<(Reason, Wait)>,
-}
-
-impl MoveProgress {
-    pub(super) fn set_wait(&mut self, wait: Option<(Reason, Option<Duration>)>) {
-        self.wait = wait.map(|(reason, until)| {
-            let text = Wait::of(&reason, until);
-            (reason, text)
-        });
-    }
+    pub(super) wait: Option<Reason>,
 }
 
 /// What the long steps of one phase remember across their retries.
@@ -86,12 +76,7 @@ impl Attempt {
 }
 
 impl Live {
-    /// What the move waits for, as far as this leader knows.
-    pub fn reason_of(&self, mv: &Move) -> Option<&Reason> {
-        self.moves.wait(mv).map(|(reason, _)| reason)
-    }
-
-    /// The same for a leftover. It stays while a request is in flight.
+    /// What a leftover waits for. It stays while a request is in flight.
     pub fn reason_of_leftover(&self, key: &LeftoverKey) -> Option<&Reason> {
         self.moves.leftover_waits.get(key)
     }
@@ -133,7 +118,7 @@ impl MoveTracker {
     pub(super) fn progressed(&mut self, mv: &Move, how_far: Reason) {
         let progress = self.progress(mv);
         progress.memory.failing_since = None;
-        progress.set_wait(Some((how_far, None)));
+        progress.wait = Some(how_far);
     }
 
     /// What this leader knows of a leftover, from now on if it is new.
@@ -153,11 +138,7 @@ impl MoveTracker {
     }
 
     /// What the move waits for, as far as this leader knows.
-    pub fn waits_for(&self, mv: &Move) -> Option<&Wait> {
-        self.wait(mv).map(|(_, text)| text)
-    }
-
-    fn wait(&self, mv: &Move) -> Option<&(Reason, Wait)> {
+    pub fn waits_for(&self, mv: &Move) -> Option<&Reason> {
         self.get(mv)?.wait.as_ref()
     }
 

@@ -13,7 +13,7 @@ use crate::model::nodes::DEFAULT_RACK;
 use crate::model::topology::zone_or_default;
 use crate::model::{Counter, DataNode, MediaType, MetaNode, NodeSet, PartitionKind, Zone};
 use crate::mutants::mutant;
-use crate::plan::adoption::{RunningId, may_take_id};
+use crate::plan::adoption::may_take_id;
 use crate::plan::names::twin_zone;
 use crate::plan::node_set::{set_with_most_room, sets_to_make};
 use crate::plan::racks::{self, Rack, RackLevel};
@@ -300,25 +300,21 @@ async fn store_running_id(
     addr: &str,
     id: NodeId,
 ) -> Result<(), ApiError> {
-    let running = RunningId(Some(id));
+    let running_id = Some(id);
     let stored = master.commit("node runs with an id", |_, txn| {
         match kind {
             PartitionKind::Data => {
                 if let Some(node) =
-                    txn.data_node_by_addr(addr).filter(|it| running != it.extra.part())
+                    txn.data_node_by_addr(addr).filter(|it| it.running_id != running_id)
                 {
-                    let mut node = DataNode::clone(&node);
-                    node.extra.set_part(&running);
-                    txn.put(node);
+                    txn.put(DataNode { running_id, ..DataNode::clone(&node) });
                 }
             }
             PartitionKind::Meta => {
                 if let Some(node) =
-                    txn.meta_node_by_addr(addr).filter(|it| running != it.extra.part())
+                    txn.meta_node_by_addr(addr).filter(|it| it.running_id != running_id)
                 {
-                    let mut node = MetaNode::clone(&node);
-                    node.extra.set_part(&running);
-                    txn.put(node);
+                    txn.put(MetaNode { running_id, ..MetaNode::clone(&node) });
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use super::engine::Engine;
 use crate::model::{DecommissionDisk, DecommissionStatus};
-use crate::plan::moves::disks::{Tally, is_stuck, leavers, to_start_beside};
+use crate::plan::moves::disks::{Tally, is_stuck, leavers, to_start};
 use crate::plan::moves::drain::{disk, meta, node};
 use crate::state::State;
 
@@ -48,7 +48,7 @@ impl Engine {
         }
         let state = self.state.clone();
         let holds_slot = |it: &DecommissionDisk| !is_stuck(&state, it);
-        for key in to_start_beside(&state, state.settings.disk_limit(), holds_slot) {
+        for key in to_start(&state, state.settings.disk_limit(), holds_slot) {
             let it = &state.decommission_disks[&key];
             let ids = leavers(&state, it);
             let queued = self.commit(|requests, txn| requests.drain_disk(txn, it, &ids));

@@ -11,9 +11,9 @@ use crate::master::moves::changes::{make_unless_overtaken, peers};
 use crate::master::moves::decisions::Decisions;
 use crate::master::moves::requests::Requests;
 use crate::model::{Autopilot, Duty, DutyMode, Move, PartitionKey, PartitionKind, Phase};
-use crate::plan::autopilot::{Decision, Kept, Pilot, ROUND_INTERVAL, Senses, record_of};
+use crate::plan::autopilot::{Decision, Pilot, ROUND_INTERVAL, Senses, record_of};
 use crate::plan::cluster::Moment;
-use crate::plan::moves::{AfterAnswer, MoveChange, Next};
+use crate::plan::moves::{Action, AfterAnswer, MoveChange};
 use crate::plan::rules::Rules;
 use crate::state::{State, Txn};
 use oorandom::Rand64;
@@ -85,7 +85,7 @@ impl Engine {
         it.commit(|it, txn| it.cluster.state.scrub.iter().for_each(|scrub| txn.remove(&**scrub)));
         // Nobody reads the advice, which costs most of a round. That of `heal` holds the other duties back.
         it.edit_autopilot(|it| {
-            let advising = Duty::WITH_MODE
+            let advising = Duty::PLANNED
                 .into_iter()
                 .filter(|duty| *duty != Duty::Heal && it.settings.mode(*duty) == DutyMode::Advise);
             it.settings.set_mode(&Vec::from_iter(advising), DutyMode::Off);
@@ -208,7 +208,7 @@ impl Engine {
         let probed =
             self.pilot.to_probe(&cluster).iter().map(|it| (it.clone(), connects(it))).collect();
         let is_restart_planned =
-            Kept::of(&record_of(&self.state)).is_restart_planned(moment.wall_secs);
+            record_of(&self.state).healing.is_restart_planned(moment.wall_secs);
         self.pilot.round(&cluster, &Senses { probed, is_restart_planned })
     }
 
@@ -257,9 +257,9 @@ impl Engine {
     /// False: the move waits.
     fn advance(&mut self, key: PartitionKey) -> bool {
         let job = self.jobs.remove(&key);
-        let (mv, change) = match self.decide(|it| it.next(key)) {
-            Some((mv, Next::Change(change))) => (mv, change),
-            Some((mv, Next::Ask(ask))) => {
+        let (mv, change) = match self.decide(|it| it.take_action(key)) {
+            Some((mv, Action::Change(change))) => (mv, change),
+            Some((mv, Action::Ask(ask))) => {
                 let Some(answer) = self.answer(&mv, &ask, job) else { return true };
                 let AfterAnswer::Change(change) = self.decide(|it| it.answered(&mv, &ask, answer))
                 else {

@@ -7,7 +7,7 @@ use super::world::{self, Disk, Link};
 use crate::ids::VolumeId;
 use crate::model::{Evidence, Move, PartitionKey, PartitionKind, PartitionStatus, Phase};
 use crate::plan::copies::is_complete;
-use crate::plan::fence::{self, Fence};
+use crate::plan::fence;
 use crate::plan::margin::quorum;
 use crate::plan::moves::settling::proof_takes;
 use crate::plan::moves::{Answer, Ask, Reached};
@@ -222,7 +222,7 @@ impl Engine {
             (Ask::Verify { .. }, None) if mv.kind == PartitionKind::Data => {
                 let percent = match self.random.rand_range(0..100) < speeds.overwritten_percent {
                     _ if mv.verifies_bytes || self.state.damage.contains_key(&key.1) => 100,
-                    _ if mv.phase == Phase::Leaving || Fence::of(mv).is_on => 100,
+                    _ if mv.phase == Phase::Leaving || mv.fence.is_on => 100,
                     true => speeds.compared_percent.min(100),
                     false => 0,
                 };

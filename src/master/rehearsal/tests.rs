@@ -2,8 +2,10 @@
 
 use super::*;
 use crate::limits::GIB;
-use crate::model::{DataPartition, Duty, DutyMode, PartitionKey, PartitionKind, ReplicaDisk};
-use crate::plan::autopilot::Obstacle;
+use crate::model::{
+    DataPartition, Duty, DutyMode, MediaType, PartitionKey, PartitionKind, ReplicaDisk,
+};
+use crate::plan::autopilot::{Obstacle, WhatIf};
 use crate::plan::capacity::Verdict;
 use crate::plan::moves::drain::node::{self, NodeDecommission};
 use crate::plan::world::choices::for_all;
@@ -110,6 +112,31 @@ fn the_room_verdict_agrees_with_a_rehearsal_of_the_loss() {
         stranded.set(stranded.get() + verdict.stranded);
     });
     assert!(stranded.get() > 0);
+}
+
+#[test]
+fn a_plan_shows_the_loss_of_nodes_with_and_without_new_ones() {
+    for (add, moves, blocked) in [(0, 0, vec![(Obstacle::NoTarget, 10)]), (3, 10, vec![])] {
+        let without = vec![data_addr(1, 1)];
+        let what_if = WhatIf { duties: vec![Duty::Heal], without, add, ..WhatIf::default() };
+        let heal = &plan(cluster(920).0, &what_if, || false).duties[&Duty::Heal];
+        assert_eq!((heal.next.len(), &heal.blocked), (moves, &blocked));
+    }
+}
+
+#[test]
+fn a_plan_adds_nodes_only_to_the_zone_that_was_named() {
+    let mut records = world::World::one_zone(3);
+    records.zone("other", MediaType::SSD, 2, 3, 0);
+    let snapshot = Snapshot::of_records(records.state, world::WALL, 1_000 * GIB, 20 * GIB);
+    for_all(|choose| {
+        let add = choose.one([2, 4]);
+        let (zone, added) =
+            choose.one([("default", [add, 0]), ("other", [0, add]), ("", [add / 2; 2])]);
+        let what_if = WhatIf { add, zone: zone.into(), ..WhatIf::default() };
+        let after = plan(snapshot.clone(), &what_if, || false).after;
+        assert_eq!(Vec::from_iter(after.iter().map(|it| it.nodes - 3)), added, "{what_if:?}");
+    });
 }
 
 #[test]

@@ -3,7 +3,6 @@
 use crate::limits::GIB;
 use crate::model::{Ending, Move, PartitionKey};
 use crate::plan::moves::settling::proof_takes;
-use crate::plan::reading::Reading;
 use crate::plan::reports::sum;
 use crate::state::State;
 use serde::{Deserialize, Serialize};
@@ -33,8 +32,10 @@ pub struct Speeds {
 
 impl Speeds {
     pub fn of(state: &State, masters: u64) -> Self {
-        let (limits, reading) =
-            (state.scrub.as_ref().map(|it| it.settings).unwrap_or_default(), Reading::of(state));
+        let (limits, reading) = (
+            state.scrub.as_ref().map(|it| it.settings).unwrap_or_default(),
+            &state.scrubber().reading,
+        );
         let measured = measured_mib(state);
         Self {
             copy_mib: measured.unwrap_or(100),

@@ -13,7 +13,7 @@ use crate::mutants::mutant;
 use crate::plan::copies::{is_complete, unverified};
 use crate::plan::meta_agreement::{Groups, Sample, Samples, Verdict, agree};
 use crate::plan::partition::{Partition, leader, live_hosts};
-use crate::plan::power_loss::PowerLoss;
+use crate::plan::power_loss;
 use crate::plan::stuck::Sign;
 use crate::wire::reply::{ApiError, errors};
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
@@ -114,12 +114,12 @@ pub(crate) async fn compare(
 fn verdict(master: &Master, mp: &MetaPartition, groups: &Groups) -> Verdict {
     let (moment, known) = (master.moment(), mp.divergence.as_deref());
     let deviating = || {
-        let loss = PowerLoss::of(&moment.state, moment.wall_secs)?;
+        let loss = power_loss::recent(&moment.state, moment.wall_secs)?;
         let since = known.map_or(moment.wall_secs, |it| it.since);
         match known.filter(|it| !it.deviating.is_empty()) {
             _ if !loss.meta_partitions.contains(&mp.partition_id.0) => None,
             Some(it) => Some(it.deviating.clone()),
-            None if !loss.is_close_to(since) => None,
+            None if !power_loss::is_close_to(loss, since) => None,
             None => groups.apart_from(&leader(&moment.view(&master.reports()), mp)?),
         }
     };

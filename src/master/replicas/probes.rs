@@ -11,17 +11,16 @@ mod stale;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::master::Master;
 use crate::master::live::Live;
-use crate::master::moves::backups::edit_scrub_part;
-use crate::model::{DataPartition, PartitionKey, PartitionKind};
+use crate::master::moves::backups::edit_scrub;
+use crate::model::{DataPartition, Overdue, PartitionKey, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::unverified;
 use crate::plan::life::Life;
 use crate::plan::liveness::Liveness;
 use crate::plan::margin::quorum;
-use crate::plan::overdue::Overdue;
 use crate::plan::partition::{Partition, may_be_loading, reported_life};
-use crate::plan::power_loss::PowerLoss;
+use crate::plan::power_loss;
 use crate::plan::read_only::data_reason;
 use crate::plan::stuck::{Response, Seen, Sign, is_moving};
 use due::{Causes, Queue, Turn};
@@ -90,8 +89,7 @@ impl Probes {
 /// The partition has not passed a probe since its last restart in `overdue`, so it may still lose overwrites.
 pub(crate) fn is_awaited(master: &Master, overdue: &Overdue, id: PartitionId) -> bool {
     let probes = &master.live().probes;
-    probes.causes.last_restart < overdue.last_restart()
-        || probes.queue.has((PartitionKind::Data, id))
+    probes.causes.last_restart < overdue.last_restart || probes.queue.has((PartitionKind::Data, id))
 }
 
 pub(crate) async fn round(master: &Master, term: Term) {
@@ -119,10 +117,10 @@ pub(crate) async fn round(master: &Master, term: Term) {
 
 async fn record_power_loss(master: &Master) {
     let found = master.live().probes.lost_logs.clone();
-    let record = PowerLoss::updated(&master.moment().view(&master.reports()), &found);
+    let record = power_loss::updated(&master.moment().view(&master.reports()), &found);
     let Some(record) = record else { return };
     let recorded = master.commit("power loss", |_, txn| {
-        edit_scrub_part(txn, |it: &mut PowerLoss| it.clone_from(&record));
+        edit_scrub(txn, |it| it.power_loss.clone_from(&record));
         Ok(())
     });
     match recorded.await {

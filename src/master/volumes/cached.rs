@@ -196,11 +196,6 @@ impl Cached {
         *there = Some(View { reply: (reply, listing), built_at, took });
     }
 
-    /// Rebuilds the view of the data partitions. A hot volume without any keeps its last view.
-    pub fn refresh_data_partitions(&self, master: &Master, id: VolumeId) {
-        self.refresh_scope(master, id, Scope { is_all: true, ..Scope::default() });
-    }
-
     pub(crate) fn refresh_scope(&self, master: &Master, id: VolumeId, scope: Scope) {
         let large = self.lock().entry(id).or_default().large.clone();
         let mut large = large.lock();
@@ -338,13 +333,8 @@ impl Master {
     }
 
     /// The ready replies about partitions that have changed after `since`: all, or the first
-    /// [`CHANGED_VIEWS_BYTES_MAX`] of them.
-    pub async fn changed_views(&self, since: u64) -> ChangedViews {
-        self.changed_views_unless(since, |_, _| false).await
-    }
-
-    /// The same without those that the caller `takes` in another form.
-    pub(crate) async fn changed_views_unless(
+    /// [`CHANGED_VIEWS_BYTES_MAX`] of them. It omits those that the caller `takes` in another form.
+    pub(crate) async fn changed_views(
         &self,
         since: u64,
         takes: impl FnMut(Of, &Prepared) -> bool,

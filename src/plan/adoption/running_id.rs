@@ -2,27 +2,16 @@
 
 use crate::cluster::Cluster;
 use crate::ids::NodeId;
-use crate::model::record::{Extension, Extra};
 use crate::unrecorded::was_restored;
-use serde::{Deserialize, Serialize};
-
-/// Part of a node's record: what its last registration returned. Stored only in a cluster that was restored.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-pub struct RunningId(pub Option<NodeId>);
-
-impl Extension for RunningId {
-    const NAME: &'static str = "running-id";
-}
 
 /// Nodes whose record has got another id since they started. A restart that this cluster's records have missed
 /// is not known.
 pub fn with_wrong_id<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
-    // Otherwise no registration renews the part, as after an export and a new import.
+    // Otherwise no registration renews it, as after an export and a new import.
     let is_stored = was_restored(cluster.state);
-    let differs = move |id, extra: &Extra| {
-        is_stored && extra.part::<RunningId>().0.is_some_and(|it| it != id)
-    };
-    let data = cluster.state.data_nodes.values().filter(move |it| differs(it.id, &it.extra));
-    let meta = cluster.state.meta_nodes.values().filter(move |it| differs(it.id, &it.extra));
+    let differs =
+        move |id, running: Option<NodeId>| is_stored && running.is_some_and(|it| it != id);
+    let data = cluster.state.data_nodes.values().filter(move |it| differs(it.id, it.running_id));
+    let meta = cluster.state.meta_nodes.values().filter(move |it| differs(it.id, it.running_id));
     data.map(|it| it.addr.as_str()).chain(meta.map(|it| it.addr.as_str()))
 }

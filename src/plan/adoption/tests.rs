@@ -229,7 +229,7 @@ fn the_meta_replica_that_holds_least_is_taken_back_wherever_it_is_listed() {
 fn renumber(world: &mut World) {
     let mut node =
         crate::model::MetaNode::clone(world.state.meta_node_by_addr(&meta_addr(1, 1)).unwrap());
-    node.extra.set_part(&RunningId(Some(crate::ids::NodeId(node.id.0 + 100))));
+    node.running_id = Some(crate::ids::NodeId(node.id.0 + 100));
     world.put(node);
 }
 

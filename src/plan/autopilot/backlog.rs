@@ -2,14 +2,13 @@
 //!
 //! A partition is examined when its records or one of its nodes change, and in a slow scan of all.
 
-use super::kept::Lowered;
 use super::layout::{Layout, Node};
 use super::part::{FIRST, Part, keys_from};
-use super::status::{Cause, Obstacle, Progress};
+use super::status::{Obstacle, Progress};
 use super::{HOUR_SECS, IDLE_INTERVAL};
 use crate::changed::changes;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
-use crate::model::{Duty, PartitionKey, PartitionKind, Volume};
+use crate::model::{Cause, Duty, PartitionKey, PartitionKind, Volume};
 use crate::racks::RackLevel;
 use crate::state::State;
 use imbl::ordmap::DiffItem;
@@ -149,7 +148,7 @@ impl Backlog {
                 it.cross_zone,
                 it.dp_replica_num,
                 it.is_deleted(),
-                Lowered::holds_for(it),
+                it.removes_replicas,
             )
         };
         let has_new_demands = old.volumes.diff(&state.volumes).any(

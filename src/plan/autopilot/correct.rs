@@ -2,16 +2,16 @@
 
 use super::actor;
 use super::backlog::{Backlog, Entry};
-use super::kept::Kept;
 use super::outages::{OF_ALL, TOGETHER_MIN};
 use super::part::{Flaws, Part, Replica};
 use super::planner::{Place, Planner};
-use super::status::{Cause, Obstacle};
+use super::status::Obstacle;
+use crate::autopilot::last_sizes;
 use crate::capability::may_copy_among;
 use crate::cluster::Cluster;
 use crate::copies::{may_hold_only_version, renewal_secs};
 use crate::eligibility::NewReplica;
-use crate::model::{Duty, PartitionKey, PartitionKind, Task};
+use crate::model::{Cause, Duty, PartitionKey, PartitionKind, Task};
 use crate::moves::gate::is_kept;
 use crate::moves::meta::allowed::is_time;
 use crate::mutants::mutant;
@@ -50,7 +50,7 @@ impl Planner<'_> {
                 return;
             }
             self.looks -= 1;
-            let is_taken = self.taken.contains_key(&key) || self.layout.is_occupied(key);
+            let is_taken = self.taken.contains(&key) || self.layout.is_occupied(key);
             if is_taken || (duty != Duty::Heal && self.following.contains(&key)) {
                 continue;
             }
@@ -133,12 +133,17 @@ impl Planner<'_> {
         (part.key.0, part.count, part.replicas.len(), part.healthy())
             == (PartitionKind::Data, 2, 2, 1)
             && !lost.is_live
-            && Kept::of(&self.record).heals_pairs
+            && self.record.healing.heals_pairs
     }
 
     fn may_have_more(&self, part: &Part<'_>, lost: Replica) -> bool {
         let layout = &self.layout;
-        layout.last_sizes.may_have_more(&layout.cluster, part.key.1, layout.nodes[lost.node].addr)
+        last_sizes::may_have_more(
+            &layout.cluster,
+            &self.record,
+            part.key.1,
+            layout.nodes[lost.node].addr,
+        )
     }
 
     /// Whether the replica may have the only right version: by a finding, and by the others' restarts.
@@ -152,7 +157,7 @@ impl Planner<'_> {
             (
                 match replica.is_live {
                     true => may_hold_only_version(state, dp, addr),
-                    false => is_kept(&self.layout.cluster, dp, addr, &self.layout.last_sizes),
+                    false => is_kept(&self.layout.cluster, dp, addr, &self.record),
                 },
                 self.layout.overdue.may_be_only_right(dp, addr),
             )
@@ -174,7 +179,7 @@ impl Planner<'_> {
         let (live, hosts) = (part.quorum(|it| it.is_live), part.replicas.len());
         let (is_disputed, is_unchecked) = self.may_be_only_right(part, faulty);
         let is_forced = self.may_force(part, faulty);
-        if (!live.holds() || (part.leader().is_none() && !self.is_preview)) && !is_forced {
+        if (!live.holds() || part.leader().is_none()) && !is_forced {
             Err(Obstacle::NoQuorum)
         } else if is_disputed
             || (is_forced && (is_unchecked || self.may_have_more(part, faulty)))
@@ -204,7 +209,7 @@ impl Planner<'_> {
         let (cluster, dead_on) = (&self.layout.cluster, self.layout.dead_on(part));
         let may_be_added =
             || entry.cause == Cause::TooFewReplicas && !is_refilled_now(cluster, part.key);
-        if self.is_preview || (dead_on.is_none() && !may_be_added()) {
+        if dead_on.is_none() && !may_be_added() {
             return Ok(());
         }
         let failing = dead_on.map_or(0, |it| backlog.nodes_with_dead_replicas(it.kind));
@@ -241,7 +246,7 @@ impl Planner<'_> {
         match meta {
             _ if may_copy_among(cluster, kind, hosts, from).is_err() => Err(Obstacle::Forbidden),
             Some(_) if cluster.state.settings.forbid_mp_decommission => Err(Obstacle::Forbidden),
-            _ if is_early && !self.is_preview => Err(Obstacle::BackingOff),
+            _ if is_early => Err(Obstacle::BackingOff),
             _ => Ok(()),
         }
     }

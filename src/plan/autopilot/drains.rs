@@ -8,7 +8,7 @@ use super::history::History;
 use super::layout::{Layout, Load};
 use super::part::{Part, Replica};
 use super::planner::{Place, Planner, fill_limit};
-use super::{Kept, record_of};
+use super::record_of;
 use crate::cluster::Cluster;
 use crate::eligibility::{Force, NewReplica, OF_REPLICAS, ZONE_CLOSED};
 use crate::model::{Autopilot, Duty, FailedAttempt, PartitionKey, PartitionKind};
@@ -59,7 +59,7 @@ impl<'a> Drains<'a> {
         let cluster = self.cluster;
         let planner = self.planner.get_or_insert_with(|| planner_of(cluster));
         planner.record.settings = record_of(cluster.state).settings.clone();
-        let is_healing = planner.record.allows(Duty::Heal) && Kept::of(&planner.record).is_healing;
+        let is_healing = planner.record.allows(Duty::Heal) && planner.record.healing.is_healing;
         let settings = &mut planner.record.settings;
         if !self.has_budgets || mutant!("a drain has no budgets") {
             settings.node_copies = u32::MAX;

@@ -7,33 +7,14 @@
 
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
-use crate::model::record::Extension;
-use crate::model::{Autopilot, DataPartition, PartitionKind};
+use crate::model::{Autopilot, DataPartition, LastSizes, PartitionKind};
 use crate::mutants::mutant;
 use crate::origins::{is_pair_with_copy, was_single};
 use crate::state::State;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// A node whose sizes do not fit is not stored, so the next leader leaves its pairs to an operator.
 const SIZES_MAX: usize = 10_000;
-
-/// Part of the autopilot's record: by unreachable node.
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct LastSizes(BTreeMap<String, Sizes>);
-
-impl Extension for LastSizes {
-    const NAME: &'static str = "last-sizes";
-}
-
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-struct Sizes {
-    /// The start of the outage. A leader of an earlier release leaves those of past outages behind.
-    since: u64,
-    /// Bytes of its replicas that the other one of the pair had not matched; `None`: unknown.
-    unmatched: BTreeMap<u64, Option<u64>>,
-}
 
 fn reported(cluster: &Cluster<'_>, id: PartitionId, addr: &str) -> Option<u64> {
     cluster.reports.data_partition(id)?.unmatched_size(addr)
@@ -47,51 +28,51 @@ fn may_become_pair(state: &State, dp: &DataPartition) -> bool {
         || state.volumes.get(&dp.vol_id).is_some_and(|it| it.dp_replica_num == 2)
 }
 
-impl LastSizes {
-    /// Stores the sizes of nodes that have gone down, and forgets those of nodes that are back.
-    pub(super) fn follow(cluster: &Cluster<'_>, record: &mut Autopilot) {
-        let Self(mut all) = record.extra.part();
-        all.retain(|addr, sizes| {
-            record.outages.get(addr).is_some_and(|it| it.since == sizes.since)
-        });
-        for (addr, outage) in &record.outages {
-            if all.contains_key(addr) || cluster.data_node(addr).heard_at.is_none() {
-                continue;
-            }
-            let pairs = cluster.state.data_partitions_on(addr).filter(|it| {
-                may_become_pair(cluster.state, it) || was_single(cluster.state, it, addr)
-            });
-            let sizes =
-                pairs.map(|it| (it.partition_id.0, reported(cluster, it.partition_id, addr)));
-            let unmatched = BTreeMap::from_iter(sizes.filter(|(_, size)| *size != Some(0)));
-            let stored: usize = all.values().map(|it| it.unmatched.len()).sum();
-            if stored + unmatched.len() <= SIZES_MAX {
-                all.insert(addr.clone(), Sizes { since: outage.since, unmatched });
-            }
+/// Stores the sizes of nodes that have gone down, and forgets those of nodes that are back.
+pub(super) fn follow(cluster: &Cluster<'_>, record: &mut Autopilot) {
+    let all = &mut record.last_sizes;
+    all.retain(|addr, sizes| record.outages.get(addr).is_some_and(|it| it.since == sizes.since));
+    for (addr, outage) in &record.outages {
+        if all.contains_key(addr) || cluster.data_node(addr).heard_at.is_none() {
+            continue;
         }
-        record.extra.set_part(&Self(all));
+        let pairs = cluster
+            .state
+            .data_partitions_on(addr)
+            .filter(|it| may_become_pair(cluster.state, it) || was_single(cluster.state, it, addr));
+        let sizes = pairs.map(|it| (it.partition_id.0, reported(cluster, it.partition_id, addr)));
+        let unmatched = BTreeMap::from_iter(sizes.filter(|(_, size)| *size != Some(0)));
+        let stored: usize = all.values().map(|it| it.unmatched.len()).sum();
+        if stored + unmatched.len() <= SIZES_MAX {
+            all.insert(addr.clone(), LastSizes { since: outage.since, unmatched });
+        }
     }
+}
 
-    /// True also if no leader has seen the size of the replica on `lost`.
-    pub(crate) fn may_have_more(&self, cluster: &Cluster<'_>, id: PartitionId, lost: &str) -> bool {
-        let stored = || self.0.get(lost)?.unmatched.get(&id.0).copied().unwrap_or(Some(0));
-        let replicas = cluster.reports.data_partition(id).into_iter().flat_map(|it| &it.replicas);
-        let is_host =
-            |addr: &str| cluster.state.data_partitions.get(&id).is_some_and(|it| it.has_host(addr));
-        let mut survivors = replicas.filter(|it| *it.addr != *lost && is_host(&it.addr));
-        let size = reported(cluster, id, lost).or_else(stored);
-        size.is_none_or(|size| !survivors.any(|it| it.contents.used >= size))
-            && !mutant!("the larger replica of a pair is forced out")
-    }
+/// True also if no leader has seen the size of the replica on `lost`.
+pub(crate) fn may_have_more(
+    cluster: &Cluster<'_>,
+    record: &Autopilot,
+    id: PartitionId,
+    lost: &str,
+) -> bool {
+    let stored = || record.last_sizes.get(lost)?.unmatched.get(&id.0).copied().unwrap_or(Some(0));
+    let replicas = cluster.reports.data_partition(id).into_iter().flat_map(|it| &it.replicas);
+    let is_host =
+        |addr: &str| cluster.state.data_partitions.get(&id).is_some_and(|it| it.has_host(addr));
+    let mut survivors = replicas.filter(|it| *it.addr != *lost && is_host(&it.addr));
+    let size = reported(cluster, id, lost).or_else(stored);
+    size.is_none_or(|size| !survivors.any(|it| it.contents.used >= size))
+        && !mutant!("the larger replica of a pair is forced out")
+}
 
-    /// The same where the others keep their quorum. Their sizes differ for harmless reasons too.
-    pub(crate) fn may_have_open_file(
-        &self,
-        cluster: &Cluster<'_>,
-        dp: &DataPartition,
-        lost: &str,
-    ) -> bool {
-        self.may_have_more(cluster, dp.partition_id, lost)
-            && (is_pair_with_copy(cluster.state, dp) || was_single(cluster.state, dp, lost))
-    }
+/// The same where the others keep their quorum. Their sizes differ for harmless reasons too.
+pub(crate) fn may_have_open_file(
+    cluster: &Cluster<'_>,
+    record: &Autopilot,
+    dp: &DataPartition,
+    lost: &str,
+) -> bool {
+    may_have_more(cluster, record, dp.partition_id, lost)
+        && (is_pair_with_copy(cluster.state, dp) || was_single(cluster.state, dp, lost))
 }

@@ -1,19 +1,14 @@
 //! Nodes and disks as they will be when the moves in flight have ended.
 
 use super::history::History;
-use super::last_sizes::LastSizes;
-use super::part::Replica;
 use crate::broken;
 use crate::cluster::Cluster;
 use crate::eligibility::{Chooser, Force, NewReplica, OF_NODES, Site, UNSTEADY, of_disk};
 use crate::ids::NodeSetId;
 use crate::maintenance::is_in_maintenance;
-use crate::model::{
-    Autopilot, DataNode, Duty, MetaNode, PartitionKey, PartitionKind, PartitionStatus,
-};
+use crate::model::{Autopilot, DataNode, Duty, MetaNode, Overdue, PartitionKind, PartitionStatus};
 use crate::moves::drain;
 use crate::moves::meta::size::MetaSizes;
-use crate::overdue::Overdue;
 use crate::placement::ZoneMap;
 use crate::racks::Rack;
 use crate::usable::{data_node_offline, partitions_and_limit};
@@ -115,10 +110,7 @@ pub(super) struct Layout<'a> {
     /// The node sets, split by rack.
     pub racks: BTreeMap<(PartitionKind, NodeSetId, Option<Rack<'a>>), Vec<usize>>,
     pub zones: ZoneMap<'a>,
-    /// The replicas of the partitions that a preview has moved.
-    pub imagined: BTreeMap<PartitionKey, Vec<Replica>>,
-    pub overdue: Overdue,
-    pub last_sizes: LastSizes,
+    pub overdue: &'a Overdue,
     pub memory: MetaSizes,
     positions: BTreeMap<(PartitionKind, &'a str), usize>,
 }
@@ -127,17 +119,15 @@ impl<'a> Layout<'a> {
     /// As reported. [`super::planner::Planner::new`] adds the moves.
     pub fn of(cluster: Cluster<'a>, record: &Autopilot, history: &History) -> Self {
         let (state, zones) = (cluster.state, ZoneMap::of(&cluster));
-        let (nodes, sets, racks, imagined, positions) = Default::default();
-        let overdue = Overdue::of(state);
+        let (nodes, sets, racks, positions) = Default::default();
+        let overdue = &state.scrubber().overdue;
         let mut layout = Self {
             cluster,
             nodes,
             sets,
             racks,
             zones,
-            imagined,
             overdue,
-            last_sizes: record.extra.part(),
             memory: MetaSizes::default(),
             positions,
         };

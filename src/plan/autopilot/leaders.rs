@@ -6,9 +6,9 @@ use super::LOOKS_MAX;
 use super::backlog::SCAN_INTERVAL;
 use super::layout::Layout;
 use super::part::{FIRST, Part, keys_from};
-use super::status::{Cause, Progress, Proposal};
+use super::status::{Progress, Proposal};
 use crate::ids::NodeId;
-use crate::model::{Autopilot, Brake, Duty, DutyMode, PartitionKey};
+use crate::model::{Autopilot, Brake, Cause, Duty, DutyMode, PartitionKey};
 use std::collections::VecDeque;
 use std::time::Duration;
 

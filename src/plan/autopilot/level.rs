@@ -9,10 +9,10 @@
 use super::layout::{Disk, Load, Node};
 use super::part::{Part, Replica};
 use super::planner::{Place, Planner};
-use super::status::{Cause, Spread};
+use super::status::Spread;
 use crate::eligibility::Facts;
 use crate::ids::{NodeSetId, PartitionId};
-use crate::model::{Counter, Duty, PartitionKind, PendingMove};
+use crate::model::{Cause, Counter, Duty, PartitionKind, PendingMove};
 use crate::state::State;
 
 use crate::reports::sum;
@@ -339,9 +339,7 @@ impl<'a> Planner<'a> {
         let sets: Vec<_> = own.into_iter().chain(others.into_iter().take(SETS_MAX)).collect();
         sets.first()?;
         // Each search begins at another partition.
-        let draw = state
-            .counter(Counter::Move)
-            .wrapping_add((self.layout.imagined.len() + self.turn) as u64);
+        let draw = state.counter(Counter::Move).wrapping_add(self.turn as u64);
         let first = PartitionId(
             draw.wrapping_mul(0x9e37_79b9_7f4a_7c15) % state.counter(Counter::DataPartition).max(1),
         );

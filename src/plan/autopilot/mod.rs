@@ -10,7 +10,7 @@
 //! * `drains.rs`: the same targets and budgets for the replicas that drains move.
 //! * `status.rs`, `reasons.rs`, `preview.rs`, `what_if_lost.rs`: what operators are shown.
 //!
-//! Invariant: none of these moves forces a raft group unless [`Kept::heals_pairs`], and no node is removed. A round examines a bounded number of
+//! Invariant: none of these moves forces a raft group unless an operator has set `heals_pairs`, and no node is removed. A round examines a bounded number of
 //! partitions.
 
 mod backlog;
@@ -18,8 +18,7 @@ mod brakes;
 mod correct;
 mod drains;
 mod history;
-mod kept;
-mod last_sizes;
+pub(crate) mod last_sizes;
 mod layout;
 mod leaders;
 mod level;
@@ -35,16 +34,14 @@ mod what_if_lost;
 
 pub use brakes::explain;
 pub use drains::{Drains, Refusal};
-pub use kept::{Kept, Lowered};
-pub use last_sizes::LastSizes;
 pub use outages::meets_fuse;
 pub use planner::repair_room;
-pub use preview::{Preview, Snapshot, WhatIf};
-pub use status::{Cause, Obstacle, Progress, Proposal, Spread, Status};
+pub use preview::{Preview, WhatIf};
+pub use status::{Obstacle, Progress, Proposal, Spread, Status};
 pub(crate) use what_if_lost::stranded;
 
 use crate::cluster::Cluster;
-use crate::model::{Autopilot, Duty, DutyMode, PartitionKey};
+use crate::model::{Autopilot, Cause, Duty, DutyMode, PartitionKey};
 use crate::mutants::mutant;
 use crate::state::State;
 use backlog::Backlog;
@@ -169,7 +166,7 @@ impl Pilot {
         record.given_up.retain(|_, at| record.clock < *at + DAY_SECS);
         record.spent.retain(|(at, _)| record.clock < at + DAY_SECS);
         outages::follow(cluster, &mut record, &senses.probed);
-        LastSizes::follow(cluster, &mut record);
+        last_sizes::follow(cluster, &mut record);
         let is_same =
             |record: &Autopilot| Autopilot { clock: stored.clock, ..record.clone() } == *stored;
         let is_idle = self.planned.as_ref().is_some_and(|(then, until)| {
@@ -236,8 +233,7 @@ impl Pilot {
                 self.turn += usize::from(is_exhausted);
             }
             if duty == Duty::Heal {
-                let is_inherited =
-                    self.troubled_at.is_none() && Kept::of(&planner.record).is_healing;
+                let is_inherited = self.troubled_at.is_none() && planner.record.healing.is_healing;
                 if is_active
                     || is_inherited
                     || planner.record.outages.values().any(|it| !it.is_lost)
@@ -246,7 +242,7 @@ impl Pilot {
                 }
                 let rest = Duration::from_secs(planner.record.settings.wait_secs);
                 conditions.is_healing = self.troubled_at.is_some_and(|at| cluster.now < at + rest);
-                planner.record.extra.edit(|it: &mut Kept| it.is_healing = conditions.is_healing);
+                planner.record.healing.is_healing = conditions.is_healing;
             }
             let is_waiting = progress.waiting > progress.stuck();
             if !is_active

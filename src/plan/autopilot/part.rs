@@ -1,15 +1,13 @@
 //! A data or meta partition as the autopilot sees it, and what it needs.
 
-use super::kept::Lowered;
 use super::layout::{Layout, Node};
-use super::status::Cause;
 use crate::cluster::Cluster;
 use crate::copies::is_condemned;
 use crate::eligibility::{Chooser, NewReplica};
 use crate::ids::PartitionId;
 use crate::life::Life;
 use crate::model::{
-    DecommissionStatus, Duty, Freeze, MediaType, PartitionKey, PartitionKind, Phase,
+    Cause, DecommissionStatus, Duty, Freeze, MediaType, PartitionKey, PartitionKind, Phase,
     RestoreReplica, Volume,
 };
 use crate::moves::disks::has_failed;
@@ -125,7 +123,7 @@ impl<'a> Layout<'a> {
     /// `None` for a partition that is discarded, being created or deleted, or on an unknown node.
     pub fn part(&self, key @ (kind, id): PartitionKey) -> Option<Part<'a>> {
         let (cluster, state) = (&self.cluster, self.cluster.state);
-        let mut part = match kind {
+        let part = match kind {
             PartitionKind::Data => {
                 let dp = state
                     .data_partitions
@@ -168,9 +166,6 @@ impl<'a> Layout<'a> {
                 }
             }
         };
-        if let Some(replicas) = self.imagined.get(&key) {
-            (part.count, part.replicas) = (part.count.max(replicas.len()), replicas.clone());
-        }
         (!may_be_removed(part.volume) && !state.volume_intents.contains_key(&part.volume.id))
             .then_some(part)
     }
@@ -259,7 +254,7 @@ impl<'a> Layout<'a> {
             None
         } else if part.replicas.len() < part.count.min(wanted) {
             (!self.cluster.state.may_lack_replicas()).then_some(Cause::TooFewReplicas)
-        } else if part.count < wanted || (part.count > wanted && Lowered::holds_for(part.volume)) {
+        } else if part.count < wanted || (part.count > wanted && part.volume.removes_replicas) {
             Some(Cause::MoreReplicas)
         } else if flaws.zones > 0 {
             Some(Cause::WrongZones)

@@ -5,16 +5,15 @@ use super::history::{History, SETTLES_SECS};
 use super::layout::{Layout, Load};
 use super::level::Group;
 use super::part::{Part, Replica};
-use super::status::{Cause, Progress, Proposal};
+use super::status::{Progress, Proposal};
 use super::{DAY_SECS, HOUR_SECS, LOOKS_MAX};
 use crate::cluster::Cluster;
 use crate::copies::is_inherited;
 use crate::eligibility::{NewReplica, OF_REPLICAS, Site};
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::model::{
-    Autopilot, Brake, Duty, DutyMode, Move, PartitionKey, PartitionKind, PendingMove, Phase,
+    Autopilot, Brake, Cause, Duty, DutyMode, Move, PartitionKey, PartitionKind, PendingMove, Phase,
 };
-use crate::moves::attempts::Paused;
 use crate::moves::settling::has_copied;
 use crate::mutants::mutant;
 use crate::reports::sum;
@@ -73,10 +72,8 @@ pub(super) struct Planner<'a> {
     pub turn: usize,
     /// What the present duty has run into.
     pub brake: Option<Brake>,
-    /// Waits count as over.
-    pub is_preview: bool,
-    /// The partitions with new moves, and their replicas afterwards.
-    pub taken: BTreeMap<PartitionKey, Vec<Replica>>,
+    /// The partitions with new moves.
+    pub taken: BTreeSet<PartitionKey>,
     /// Those with pending moves.
     pub following: BTreeSet<PartitionKey>,
     pub budgets: Budgets,
@@ -98,7 +95,6 @@ impl<'a> Planner<'a> {
             looks: 0,
             turn,
             brake: None,
-            is_preview: false,
             taken,
             following,
             running,
@@ -148,7 +144,7 @@ impl<'a> Planner<'a> {
             running.bytes_left = running.bytes_left.saturating_add(left);
         }
         from.and_then(|at| part.on(at)).into_iter().for_each(|from| self.release(from, part.size));
-        let Some(to) = to.filter(|_| !Paused::is(mv)) else { return };
+        let Some(to) = to.filter(|_| !mv.is_paused) else { return };
         let disk = part.on(to).and_then(|it| it.disk).or(self.layout.nodes[to].disk(&mv.to_disk));
         if has_copied(mv) {
             self.take_room(&part, (to, disk), left);
@@ -244,14 +240,14 @@ impl<'a> Planner<'a> {
 
     /// The duty may examine another partition in this round.
     pub fn may_go_on(&self, duty: Duty) -> bool {
-        let running = self.running.get(&duty).filter(|_| !self.is_preview).map_or(0, |it| it.moves);
+        let running = self.running.get(&duty).map_or(0, |it| it.moves);
         self.looks > 0
             && self.brake.is_none()
             && self.started.len() < STARTS_MAX.min(RUNNING_MAX.saturating_sub(running))
     }
 
     pub fn is_moving(&self, key: PartitionKey) -> bool {
-        self.taken.contains_key(&key) || self.layout.cluster.state.moves.contains_key(&key)
+        self.taken.contains(&key) || self.layout.cluster.state.moves.contains_key(&key)
     }
 
     /// Whether a node and its disk may take part in one more copy. `count` is its reads or its writes.
@@ -350,7 +346,7 @@ impl<'a> Planner<'a> {
 
     /// Takes bytes from the daily budget, if the duty has one. False: it does not suffice.
     pub fn spend(&mut self, duty: Duty, bytes: u64) -> bool {
-        if duty != Duty::Balance || self.is_preview || mutant!("balance has no daily budget") {
+        if duty != Duty::Balance || mutant!("balance has no daily budget") {
             return true;
         }
         if sum(self.record.spent.iter().map(|it| it.1).chain([bytes])) > self.daily_bytes() {
@@ -381,20 +377,7 @@ impl<'a> Planner<'a> {
         if part.key.0 == PartitionKind::Data {
             self.budgets.take(part.volume.id, part.key.1);
         }
-        let leads = from.is_some_and(|it| it.leads) || part.leader().is_none();
-        let new = to.map(|(node, disk)| Replica {
-            node,
-            disk: Some(disk),
-            is_live: true,
-            is_assumed: false,
-            is_stuck: false,
-            leads,
-            fault: None,
-        });
-        self.taken.insert(
-            part.key,
-            part.replicas.iter().copied().filter(|it| Some(*it) != from).chain(new).collect(),
-        );
+        self.taken.insert(part.key);
         let nodes = &self.layout.nodes;
         let addr = |it: Option<Replica>| it.map_or("", |it| nodes[it.node].addr).to_owned();
         if self.record.outages.get(&addr(from)).is_some_and(|it| !it.is_approved) {
@@ -404,7 +387,7 @@ impl<'a> Planner<'a> {
             cause,
             key: part.key,
             from: addr(from),
-            to: addr(new),
+            to: to.map_or("", |(node, _)| nodes[node].addr).to_owned(),
             to_disk: to.map_or("", |(node, disk)| nodes[node].disks[disk].path).to_owned(),
             source: addr(Some(source)),
             bytes: to.map_or(0, |_| part.size),

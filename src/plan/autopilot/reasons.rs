@@ -1,7 +1,7 @@
 //! What duties, unreachable nodes and partitions wait for.
 
-use super::{Cause, Obstacle, Pilot, Status};
-use crate::model::{Autopilot, Duty, DutyMode, PartitionKey};
+use super::{Obstacle, Pilot, Status};
+use crate::model::{Autopilot, Cause, Duty, DutyMode, PartitionKey};
 use crate::waits::Reason;
 
 impl Status {
@@ -51,11 +51,6 @@ impl Pilot {
         let reason = self.status.reason_of_need(record, need);
         let backs_off = reason == Reason::Obstacle(Obstacle::BackingOff);
         Some((cause, self.backoff_of(key, cause.duty()).filter(|_| backs_off).unwrap_or(reason)))
-    }
-
-    /// Bytes a second of one copy, as measured by the last moves.
-    pub fn copy_rate(&self) -> u64 {
-        self.history.rate()
     }
 
     /// The pause of a duty after the partition's last move.

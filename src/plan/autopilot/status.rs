@@ -1,64 +1,8 @@
 //! What the autopilot does, would do, or cannot do, and why.
 
-use crate::model::{Brake, Duty, MediaType, PartitionKey};
-use serde::{Deserialize, Serialize};
+use crate::model::{Brake, Cause, Duty, MediaType, PartitionKey};
+use serde::Serialize;
 use std::collections::BTreeMap;
-
-/// Why a replica or a leader moves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Cause {
-    NodeLost,
-    DiskBroken,
-    ReplicaLost,
-    Damaged,
-    TooFewReplicas,
-    MoreReplicas,
-    DiskFull,
-    WrongZones,
-    SameMachine,
-    SameRack,
-    SeveralSets,
-    UnevenNodes,
-    UnevenDisks,
-    UnevenLeaders,
-}
-
-impl Cause {
-    pub fn duty(self) -> Duty {
-        match self {
-            Self::NodeLost
-            | Self::DiskBroken
-            | Self::ReplicaLost
-            | Self::Damaged
-            | Self::TooFewReplicas => Duty::Heal,
-            Self::MoreReplicas => Duty::Replicas,
-            Self::DiskFull => Duty::Space,
-            Self::WrongZones | Self::SameMachine | Self::SameRack => Duty::Placement,
-            Self::SeveralSets | Self::UnevenNodes | Self::UnevenDisks => Duty::Balance,
-            Self::UnevenLeaders => Duty::Leaders,
-        }
-    }
-
-    pub fn text(self) -> &'static str {
-        match self {
-            Self::NodeLost => "a replica's node is lost",
-            Self::DiskBroken => "a replica's disk is broken",
-            Self::ReplicaLost => "a node has lost or stopped its replica",
-            Self::Damaged => "a replica is damaged",
-            Self::TooFewReplicas => "the partition has too few hosts",
-            Self::MoreReplicas => "the volume's replica count was changed",
-            Self::DiskFull => "a disk or a meta node's memory is nearly full",
-            Self::WrongZones => "the replicas are in the wrong zones or in too few",
-            Self::SameMachine => "two replicas share a machine",
-            Self::SameRack => "two replicas share a rack",
-            Self::SeveralSets => "the replicas are in several node sets of one zone",
-            Self::UnevenNodes => "nodes are unevenly filled",
-            Self::UnevenDisks => "disks are unevenly filled",
-            Self::UnevenLeaders => "raft leaders are unevenly spread",
-        }
-    }
-}
 
 /// Why a partition that needs a move gets none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -221,7 +221,7 @@ fn only_a_count_that_an_operator_has_lowered_removes_replicas() {
     let mut volume = Volume { dp_replica_num: 2, ..lab.volume.clone() };
     lab.world.put(volume.clone());
     assert_eq!(lab.run(3), []);
-    volume.extra.set_part(&Lowered(true));
+    volume.removes_replicas = true;
     lab.world.put(volume);
     let removals = lab.run(3);
     assert!(!removals.is_empty());
@@ -468,18 +468,6 @@ fn half_of_a_growing_volume_keeps_taking_appends() {
     }
     assert_eq!(lab.run(3), []);
     assert_eq!(lab.run(1)[0].cause, Cause::MoreReplicas);
-}
-
-#[test]
-fn a_preview_shows_the_loss_of_a_node_with_and_without_a_new_one() {
-    let mut lab = Lab::new(3, Duty::Heal);
-    lab.run(1);
-    for (add, moves, blocked) in [(0, 0, vec![(Obstacle::NoTarget, 40)]), (1, 40, vec![])] {
-        let what_if =
-            WhatIf { duties: vec![Duty::Heal], without: vec![node(1)], add, ..WhatIf::default() };
-        let it = &lab.pilot.snapshot().preview(&lab.world.view(), &what_if).duties[&Duty::Heal];
-        assert_eq!((it.next.len(), &it.blocked), (moves, &blocked));
-    }
 }
 
 #[test]

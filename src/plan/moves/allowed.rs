@@ -1,21 +1,19 @@
 //! Whether a data partition may lose or gain a replica.
 
 use super::BACK_WITHIN;
-use super::precedence::Displaced;
-use crate::backups::RestoredAt;
 use crate::broken::is_broken;
 use crate::capability::may_copy;
 use crate::cluster::Cluster;
 use crate::copies::is_complete;
 use crate::data_partition::{leader, life, live_hosts};
 use crate::eligibility::{Chooser, LEFTOVER, MEDIUM, MIXED_RELEASES, NewReplica, RELEASE, Site};
-use crate::fence::{self, Fence};
+use crate::fence;
 use crate::ids::PartitionId;
 use crate::life::Life;
 use crate::liveness::Liveness;
 use crate::model::{
-    DataPartition, InternedList, Move, PartitionKey, PartitionKind, PartitionStatus, PastMove,
-    Phase,
+    DataPartition, Displaced, InternedList, Move, PartitionKey, PartitionKind, PartitionStatus,
+    PastMove, Phase,
 };
 use crate::mutants::mutant;
 pub use crate::partition::has_unheard_hosts;
@@ -181,7 +179,7 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
     let current = cluster.state.moves.get(&key).map(|it| &**it);
     // Reports from the end of a move do not count: the replicas report its last change one by one.
     // The same holds for a move that has removed its target in order to restart at once.
-    let restarted = current.filter(|it| it.transfer.skips_priming || Fence::of(it).is_bypassed);
+    let restarted = current.filter(|it| it.transfer.skips_priming || it.fence.is_bypassed);
     let changed = |addr: &str| {
         let last = past.iter().rfind(|it| !joins_another(&it.last, addr));
         restarted.map(|it| it.since).or(last.map(|it| it.ended))
@@ -197,7 +195,7 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
     };
     let disputed = forgotten_by(cluster, dp).map(|(peer, _)| peer.addr);
     // After the time of a backup, another move may have added the node again.
-    let restored_at = RestoredAt::of(cluster.state);
+    let restored_at = cluster.state.scrubber().restored_at;
     let is_missed = |(addr, at): &(String, i64)| {
         restored_at.is_none_or(|restored| restored < *at)
             && !dp.has_host(addr)
@@ -572,7 +570,7 @@ mod tests {
                 assert_eq!(forgotten_member(&world.view(), &dp), forgotten, "{has_ended}");
 
                 let mut scrub = Scrub::default();
-                scrub.extra.set_part(&RestoredAt(Some(world.wall() - 1)));
+                scrub.restored_at = Some(world.wall() - 1);
                 world.put(scrub);
                 assert_eq!(forgotten_member(&world.view(), &dp), None, "after a restore");
             }

@@ -1,30 +1,8 @@
 //! The attempts of a move: when the next one starts, and when none follows. [`Move::failures`] counts them.
 
 use super::{FAILURES_MAX, RETRY_LACKING_AFTER, ROLLBACKS_MAX, advance};
-use crate::model::record::Extension;
 use crate::model::{Move, PartitionKind, Phase};
 use crate::wire::peer::Peer;
-use serde::{Deserialize, Serialize};
-
-/// Part of a data move: it takes no step until an operator resumes it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Paused(pub bool);
-
-impl Extension for Paused {
-    const NAME: &'static str = "paused";
-}
-
-impl Paused {
-    pub fn is(mv: &Move) -> bool {
-        mv.extra.part::<Self>().0
-    }
-
-    pub fn set(mv: &Move, is_paused: bool) -> Move {
-        let mut mv = mv.clone();
-        mv.extra.set_part(&Self(is_paused));
-        mv
-    }
-}
 
 /// If this attempt fails, the move does. That holds only while the old replica is still there: without it, a move
 /// is retried until it succeeds.

@@ -7,25 +7,20 @@ mod filling;
 mod leaving;
 mod records;
 
-use super::attempts::{self, Paused};
 use super::gate::{self, Basis, Refusal};
 use super::movable::{Effect, Movable, MoveOf, Stamp, is_relieved};
-use super::origin::Origin;
 use super::precedence::is_automatic;
 use super::{
-    Action, AfterAnswer, Answer, Ask, MoveChange, Reached, allowed, finish, wait, wait_to_remove,
+    Action, AfterAnswer, Answer, Ask, BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN,
+    ELECTION_INTERVAL, ELECTIONS_MAX, JOIN_TRIES, LATE_MAX, MoveChange, PATIENCE_SECS,
+    RETRY_AFTER_SECS, Reached, UPGRADE_FIRST, allowed, attempts, finish, wait, wait_to_remove,
     wait_until,
 };
-use super::{
-    BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTION_INTERVAL, ELECTIONS_MAX, JOIN_TRIES,
-    LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, UPGRADE_FIRST,
-};
-use crate::autopilot::Cause;
 use crate::capability::may_copy;
 use crate::copies::{is_complete, may_hold_only_version, may_lead, renewal_secs};
 use crate::fence::{self, APPENDS_CONTINUE};
 use crate::life::Life;
-use crate::model::{DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
+use crate::model::{Cause, DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
 use crate::mutants::mutant;
 use crate::partition::{is_stuck, life, may_be_loading};
 use crate::quorum::Quorum;
@@ -54,8 +49,8 @@ pub(super) fn action(view: &View<'_>, dp: &DataPartition) -> Action {
 }
 
 impl Movable for DataPartition {
-    fn next(&self, view: &View<'_>) -> super::Next {
-        action(view, self).into()
+    fn action(view: &View<'_>, partition: &Self) -> Action {
+        action(view, partition)
     }
 
     fn after_answer(view: &View<'_>, ask: &Ask, answer: Answer) -> AfterAnswer {
@@ -127,7 +122,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     if mv.cancelled && gate::may_be_expelled(cluster, mv) {
         return wait(Reason::NoLeader);
     }
-    if Paused::is(mv) {
+    if mv.is_paused {
         return wait(Reason::Paused);
     }
     if !cluster.state.verifies() {
@@ -214,7 +209,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
 fn withdrawn(view: &View<'_>, dp: &DataPartition) -> Option<Action> {
     let (mv, cluster) = (view.mv, &view.cluster);
     let duty = mv.duty.filter(|_| view.has_source())?;
-    let cause = Origin::of(mv).cause;
+    let cause = mv.origin.cause;
     let is_down = |host: &&String| {
         let is_lost = || {
             cluster

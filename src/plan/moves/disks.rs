@@ -2,14 +2,14 @@
 //!
 //! Invariant: progress is counted from the partitions' records, never kept.
 
-use super::attempts::Paused;
-use super::precedence::{Displaced, is_stalled};
+use super::precedence::is_stalled;
 use crate::ids::PartitionId;
 use crate::liveness::Liveness;
 use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, PartitionKind,
     Task,
 };
+use crate::moves::precedence;
 use crate::mutants::mutant;
 use crate::reports::Reports;
 use crate::state::State;
@@ -56,13 +56,11 @@ impl Tally {
             let is_adding = mv.is_some_and(|it| it.task == Task::Add);
             count.failed += usize::from(has_failed(state, dp) || is_adding);
         }
-        for (_, it) in Displaced::all(state) {
-            let count = tally
-                .counts
-                .entry((it.queued().from.clone(), it.disk.clone(), it.term))
-                .or_default();
+        for (_, it) in precedence::all_displaced(state) {
+            let count =
+                tally.counts.entry((it.mv.from.clone(), it.disk.clone(), it.term)).or_default();
             count.left += 1;
-            count.paused += usize::from(Paused::is(it.queued()));
+            count.paused += usize::from(it.mv.is_paused);
         }
         tally
     }
@@ -136,7 +134,7 @@ pub fn leavers(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
     let of_disk = |dp: &&std::sync::Arc<DataPartition>| dp.decommission_src_disk_path == *path;
     let mut ids: Vec<PartitionId> =
         state.data_partitions_leaving(addr).filter(of_disk).map(|dp| dp.partition_id).collect();
-    let displaced = Displaced::all(state).filter(|(_, it)| it.is_of(disk));
+    let displaced = precedence::all_displaced(state).filter(|(_, it)| it.is_of(disk));
     ids.extend(displaced.map(|(first, _)| first.partition));
     ids.extend(skipped_on(state, disk));
     ids.sort_unstable();
@@ -156,12 +154,8 @@ pub fn leavers(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
 }
 
 /// Disks whose decommission may start now, highest weight first. `limit`: per node set, 0 for none.
-pub fn to_start(state: &State, limit: u32) -> Vec<DiskKey> {
-    to_start_beside(state, limit, |_| true)
-}
-
-/// The same where only some running drains hold a slot.
-pub fn to_start_beside(
+/// A running drain counts toward it only if it `holds_slot`.
+pub fn to_start(
     state: &State,
     limit: u32,
     holds_slot: impl Fn(&DecommissionDisk) -> bool,
@@ -221,7 +215,7 @@ pub fn is_empty(state: &State, node: &DataNode, given_up: bool) -> bool {
     !holds_data(state, addr)
         && state.data_partitions_leaving(addr).next().is_none()
         && !state.moves.values().any(|mv| mv.from == *addr || mv.to.addr == *addr)
-        && !Displaced::all(state).any(|(_, it)| it.queued().from == *addr)
+        && !precedence::all_displaced(state).any(|(_, it)| it.mv.from == *addr)
         && !state.create_intents.values().any(|it| it.hosts.contains(addr))
         && (given_up || !state.leftovers.values().any(|left| left.addr == *addr))
 }

@@ -3,14 +3,12 @@
 //! Views, nodes and earlier releases read them. A move never does, except in [`import`]. A failed decommission
 //! has no move: its fields stay, and drains count it by them.
 
-use super::attempts::Paused;
 use super::movable::{Stamp, is_relieved};
-use super::origin::Origin;
 use super::precedence::ADOPTED;
 use super::{MoveChange, ROLLBACKS_MAX};
 use crate::model::{
-    DataPartition, DecommissionDisk, DecommissionStatus as Status, DecommissionStatusRecord,
-    DecommissionType, Ending, Move, Phase, RestoreReplica, Task,
+    Cause, DataPartition, DecommissionDisk, DecommissionStatus as Status, DecommissionStatusRecord,
+    DecommissionType, Ending, Move, Origin, Phase, RestoreReplica, Task,
 };
 use crate::wire::reply::ApiError;
 
@@ -22,7 +20,7 @@ pub fn derive(dp: &mut DataPartition, mv: &Move) {
     let is_rollback = mv.phase == Phase::Retracting && !mv.transfer.skips_priming;
     let status = match mv.phase {
         _ if mv.task == Task::Remove => return,
-        _ if Paused::is(mv) => Status::PAUSE,
+        _ if mv.is_paused => Status::PAUSE,
         Phase::Waiting => Status::MARKED,
         _ if mv.phase.fills() => Status::RUNNING,
         // v3.5.3 shows an added replica only once it exists.
@@ -48,7 +46,7 @@ pub fn derive(dp: &mut DataPartition, mv: &Move) {
     }
     dp.restore_replica =
         if status == Status::PAUSE { RestoreReplica::STOP } else { RestoreReplica::FORBIDDEN };
-    dp.decommission_type = Origin::of(mv).kind;
+    dp.decommission_type = mv.origin.kind;
     dp.decommission_weight = mv.weight;
     dp.decommission_dst_addr_specify = mv.to_given;
     dp.decommission_need_rollback = is_rollback;
@@ -68,7 +66,7 @@ pub fn derive(dp: &mut DataPartition, mv: &Move) {
 pub(super) fn queued(dp: &mut DataPartition, mv: &Move, term: u64) {
     dp.reset_decommission();
     dp.decommission_src_addr = mv.from.as_str().into();
-    dp.decommission_src_disk_path = Origin::of(mv).from_disk.into();
+    dp.decommission_src_disk_path = mv.origin.from_disk.clone().into();
     dp.decommission_dst_node_set = mv.to_set;
     dp.decommission_raft_force = mv.raft_force;
     dp.decommission_term = term;
@@ -197,9 +195,18 @@ pub fn import(dp: &DataPartition, mv: &Move) -> Move {
     let mut mv = mv.clone();
     if mv.task.is_decommission() {
         let (kind, from_disk) = (dp.decommission_type, dp.decommission_src_disk_path.to_string());
-        let origin = Origin { kind, from_disk, ..Origin::of(&mv) };
-        mv.extra.set_part(&origin);
-        mv.extra.set_part(&Paused(dp.decommission_status == Status::PAUSE));
+        let cause = mv.origin.cause.or_else(|| cause_in(&mv.why));
+        mv.origin = Origin { cause, from_disk, kind };
+        mv.is_paused = dp.decommission_status == Status::PAUSE;
     }
     mv
+}
+
+/// A move that 857264c has stored has its cause only in these words. No other one steers a move.
+fn cause_in(why: &str) -> Option<Cause> {
+    match why {
+        "a replica's disk is broken" => Some(Cause::DiskBroken),
+        "a replica is damaged" => Some(Cause::Damaged),
+        _ => None,
+    }
 }

@@ -16,58 +16,18 @@ use super::Ask;
 use super::allowed::{healthy_replica_is_left, is_healthy, is_outside_group};
 use super::movable::{has_old_replica, is_relieved};
 use super::precedence::{ADOPTED, is_automatic};
-use crate::autopilot::{LastSizes, record_of};
-use crate::backups::{Retention, Undoable};
+use crate::autopilot::{last_sizes, record_of};
 use crate::cluster::Cluster;
 use crate::copies::{holds_only_right_version, may_hold_only_version};
-use crate::fence::Fence;
 use crate::life::Life;
-use crate::model::record::Extension;
-use crate::model::{DataPartition, Duty, Leftover, Move, Phase, Task};
+use crate::model::{Autopilot, DataPartition, Duty, Leftover, Move, Phase, Retention, Task};
 use crate::mutants::mutant;
 use crate::origins::{Origins, is_pair_with_copy, was_single};
-use crate::overdue::Overdue;
 use crate::partition::{Partition, leader, life};
 use crate::state::State;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-
-/// Part of a move: the result of comparing its replicas.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct Proof {
-    pub is_made: bool,
-    /// Every extent was compared. Otherwise a scrub follows.
-    pub is_complete: bool,
-    /// The hosts that could not be read.
-    pub absent: Vec<String>,
-    /// When the nodes that take over had started, unix seconds. A power loss can undo what they had.
-    pub heirs: BTreeMap<String, i64>,
-    /// A slow disk may not have the new replica yet.
-    pub may_be_unsynced: bool,
-    /// The leaving replica took appends, so not all of its extents could be listed; or a hole was taken for
-    /// a deletion.
-    pub may_have_more: bool,
-    /// What the leaving replica has, and those that stay lack.
-    pub objection: Option<String>,
-    /// The size of the largest old replica, if the move has a fence.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub source_bytes: Option<u64>,
-}
-
-impl Extension for Proof {
-    const NAME: &'static str = "proof";
-}
-
-/// Marks a move that an operator has requested with `force`.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-pub struct Forced(pub bool);
-
-impl Extension for Forced {
-    const NAME: &'static str = "forced";
-}
+use crate::{backups, overdue};
 
 /// What a removal rests on.
 #[derive(Clone, Copy)]
@@ -145,7 +105,7 @@ impl Permit {
 
     /// Takes the host off the record without its raft group. Its node keeps a backup.
     pub fn take_off(self, dp: &mut DataPartition, left: &mut Leftover) {
-        Undoable::mark(left, dp, Retention::UntilTimeout, 0);
+        backups::keep(left, dp, Retention::UntilTimeout, 0);
         dp.remove_host(&self.0);
         dp.replicas.retain(|replica| replica.addr != self.0);
     }
@@ -183,12 +143,12 @@ fn has_sole_heir(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
 }
 
 fn is_forced(mv: &Move) -> bool {
-    mv.extra.part::<Forced>().0 || (mv.raft_force && !is_automatic(mv))
+    mv.is_forced || (mv.raft_force && !is_automatic(mv))
 }
 
 /// A new replica has taken over every version that the old one had.
 pub fn has_heir(mv: &Move) -> bool {
-    is_relieved(mv) && !mv.extra.part::<Proof>().absent.contains(&mv.from)
+    is_relieved(mv) && !mv.proof.absent.contains(&mv.from)
 }
 
 fn only_version(why: String) -> Refusal {
@@ -197,10 +157,10 @@ fn only_version(why: String) -> Refusal {
 }
 
 fn check_move(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<(), Refusal> {
-    let (state, from, proof) = (cluster.state, &mv.from, mv.extra.part::<Proof>());
+    let state = cluster.state;
+    let Move { from, proof, .. } = mv;
     // Such a move has begun because the replica was dead.
-    let leaves_first =
-        mv.task == Task::Replace && !mv.to.addr.is_empty() && !Fence::of(mv).is_bypassed;
+    let leaves_first = mv.task == Task::Replace && !mv.to.addr.is_empty() && !mv.fence.is_bypassed;
     let is_readable = life(cluster, dp, from) == Life::Live
         && !is_outside_group(cluster, dp, from)
         && !leaves_first
@@ -226,7 +186,7 @@ fn check_move(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<()
     if is_readable && is_uncompared && !mutant!("a removal compares nothing") {
         return Err(Refusal::Uncompared);
     }
-    proof.objection.map_or(Ok(()), |why| Err(only_version(why)))
+    proof.objection.clone().map_or(Ok(()), |why| Err(only_version(why)))
 }
 
 /// Reads of this replica may fail.
@@ -236,9 +196,8 @@ pub fn is_failing(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool
 }
 
 fn has_more_than_survivor(cluster: &Cluster<'_>, dp: &DataPartition, lost: &str) -> bool {
-    let sizes: LastSizes = record_of(cluster.state).extra.part();
-    sizes.may_have_more(cluster, dp.partition_id, lost)
-        || Overdue::of(cluster.state).may_be_only_right(dp, lost)
+    last_sizes::may_have_more(cluster, &record_of(cluster.state), dp.partition_id, lost)
+        || cluster.state.scrubber().overdue.may_be_only_right(dp, lost)
 }
 
 fn has_own_version(state: &State, dp: &DataPartition, addr: &str) -> bool {
@@ -254,24 +213,25 @@ pub(crate) fn is_kept(
     cluster: &Cluster<'_>,
     dp: &DataPartition,
     addr: &str,
-    sizes: &LastSizes,
+    record: &Autopilot,
 ) -> bool {
     let is_down = !cluster.heard_data_node(addr).1.is_active();
-    let may_have_more =
-        || is_down && dp.hosts.len() > 2 && sizes.may_have_open_file(cluster, dp, addr);
+    let may_have_more = || {
+        is_down && dp.hosts.len() > 2 && last_sizes::may_have_open_file(cluster, record, dp, addr)
+    };
     (has_own_version(cluster.state, dp, addr) || may_have_more())
         && !is_approved(cluster.state, addr)
 }
 
 fn check_records(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result<(), Refusal> {
-    match is_kept(cluster, dp, addr, &record_of(cluster.state).extra.part()) {
+    match is_kept(cluster, dp, addr, &record_of(cluster.state)) {
         true => Err(only_version(format!("{addr} may have the only correct version of an extent"))),
         false => Ok(()),
     }
 }
 
 fn was_compared(mv: &Move) -> bool {
-    let proof: Proof = mv.extra.part();
+    let proof = &mv.proof;
     proof.is_made && !proof.absent.contains(&mv.from)
 }
 
@@ -281,7 +241,7 @@ pub fn loses_last_witness(state: &State, dp: &DataPartition, mv: &Move) -> bool 
     if was_compared(mv) {
         return false;
     }
-    let overdue = Overdue::with_last_copies(state, dp.partition_id);
+    let overdue = overdue::with_last_copies(state, dp.partition_id);
     let staying = dp.hosts.iter().filter(|it| **it != mv.from && **it != mv.to.addr);
     overdue.has_copy(dp.partition_id)
         && Origins::of(state, &overdue, dp).may_share_source(&Vec::from_iter(staying.cloned()))
@@ -291,7 +251,7 @@ pub fn loses_last_witness(state: &State, dp: &DataPartition, mv: &Move) -> bool 
 /// How long the old replica of a move stays on its node as a backup. `None`: those that stay are proven.
 /// [`loses_last_witness`] overrides it for all backups of the partition.
 pub fn retention(state: &State, dp: &DataPartition, mv: &Move) -> Option<Retention> {
-    let proof: Proof = mv.extra.part();
+    let proof = &mv.proof;
     // A copy of the only other replica cannot prove that one right.
     let others = dp.hosts.iter().filter(|it| **it != mv.from && **it != mv.to.addr).count();
     let may_have_more = others == 1
@@ -300,9 +260,9 @@ pub fn retention(state: &State, dp: &DataPartition, mv: &Move) -> Option<Retenti
         || mv.raft_force
         || is_forced(mv)
         || has_own_version(state, dp, &mv.from)
-        || Overdue::of(state).were_others_down(dp, &mv.from, &mv.to.addr);
+        || state.scrubber().overdue.were_others_down(dp, &mv.from, &mv.to.addr);
     // An old node accepts the append of an open file until the replica is deleted.
-    let may_get_more = Fence::of(mv).is_on && was_single(state, dp, &mv.from);
+    let may_get_more = mv.fence.is_on && was_single(state, dp, &mv.from);
     if proof.may_have_more || may_get_more || (!was_compared(mv) && may_have_more) {
         return Some(Retention::UntilTimeout);
     }

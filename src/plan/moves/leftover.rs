@@ -4,8 +4,8 @@
 //! Invariant: neither a host nor a node that its move asks is told to delete. A request still under
 //! way when the leftover is settled would delete the replica of a node that is a host again.
 
+use super::LATE_MAX;
 use super::allowed::REPORTED_WITHIN_SECS;
-use super::{LATE_MAX, Wait};
 use crate::ids::Term;
 use crate::model::{Leftover, Move, PartitionKind, Phase};
 use crate::waits::Reason;
@@ -67,7 +67,6 @@ pub struct Now {
 /// What to do about a leftover.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    Wait(Wait),
     Ask,
     /// Remove it from the raft group.
     Expel,
@@ -99,11 +98,6 @@ fn is_certain(leftover: &Leftover, known: &Known, term: Term) -> bool {
 
 /// The next step. A leftover of this term without lost requests is settled by the first
 /// confirmation. Any other needs one after [`LATE_MAX`], and a report that the raft group lacks it.
-pub fn next(leftover: &Leftover, known: &Known, at: &Now) -> Step {
-    step(leftover, known, at).unwrap_or_else(|(reason, until)| Step::Wait(Wait::of(&reason, until)))
-}
-
-/// The same. The step is no wait.
 ///
 /// # Errors
 /// It has to wait, at most until this time before it is looked at again.
@@ -191,13 +185,13 @@ mod tests {
     }
 
     fn waits(leftover: &Leftover, known: &Known, now: &Now) -> bool {
-        matches!(next(leftover, known, now), Step::Wait(_))
+        step(leftover, known, now).is_err()
     }
 
     #[test]
     fn the_first_confirmation_settles_a_leftover_without_other_requests() {
-        assert_eq!(next(&leftover(), &Known::new(SINCE), &at(0)), Step::Ask);
-        assert_eq!(next(&leftover(), &confirmed(0), &at(0)), Step::End);
+        assert_eq!(super::step(&leftover(), &Known::new(SINCE), &at(0)), Ok(Step::Ask));
+        assert_eq!(super::step(&leftover(), &confirmed(0), &at(0)), Ok(Step::End));
     }
 
     #[test]
@@ -210,12 +204,12 @@ mod tests {
         for (leftover, known) in cases {
             assert!(waits(&leftover, &known, &at(100)));
             assert_eq!(
-                next(&leftover, &known, &at(120)),
-                Step::Ask,
+                super::step(&leftover, &known, &at(120)),
+                Ok(Step::Ask),
                 "the replica may have come back since it was confirmed"
             );
             let again = Known { lost: known.lost, ..confirmed(120) };
-            assert_eq!(next(&leftover, &again, &at(121)), Step::End);
+            assert_eq!(super::step(&leftover, &again, &at(121)), Ok(Step::End));
             let none_heard = Now { is_member: None, ..at(121) };
             assert!(waits(&leftover, &again, &none_heard), "it may be a member of the raft group");
         }
@@ -225,13 +219,13 @@ mod tests {
     fn two_minutes_count_from_the_last_request_that_was_lost() {
         let known = Known { lost: Some(SINCE + Duration::from_secs(60)), ..confirmed(70) };
         assert!(waits(&leftover(), &known, &at(179)));
-        assert_eq!(next(&leftover(), &known, &at(180)), Step::Ask);
+        assert_eq!(super::step(&leftover(), &known, &at(180)), Ok(Step::Ask));
     }
 
     #[test]
     fn a_member_of_the_raft_group_is_expelled_before_anything_is_settled() {
         let member = Now { is_member: Some(true), ..at(0) };
-        assert_eq!(next(&leftover(), &confirmed(0), &member), Step::Expel);
+        assert_eq!(super::step(&leftover(), &confirmed(0), &member), Ok(Step::Expel));
         let failed = Known { failed_at: Some(SINCE), ..confirmed(0) };
         assert!(waits(&leftover(), &failed, &member));
         let leaderless = Now { can_expel: false, ..member };
@@ -242,13 +236,13 @@ mod tests {
     fn an_unregistered_node_is_still_expelled_and_never_asked() {
         let (left, known) = (Leftover { doubtful: true, ..leftover() }, Known::new(SINCE));
         let step = |secs, is_member| {
-            next(&left, &known, &Now { registered: false, is_member, ..at(secs) })
+            super::step(&left, &known, &Now { registered: false, is_member, ..at(secs) })
         };
-        assert!(matches!(step(29, None), Step::Wait(_)));
-        assert_eq!(step(5, Some(true)), Step::Expel);
+        assert!(step(29, None).is_err());
+        assert_eq!(step(5, Some(true)), Ok(Step::Expel));
         let over = LATE_MAX.as_secs();
-        assert!(matches!(step(over - 1, Some(false)), Step::Wait(_)));
-        assert_eq!((step(over, Some(false)), step(over, None)), (Step::End, Step::End));
+        assert!(step(over - 1, Some(false)).is_err());
+        assert_eq!((step(over, Some(false)), step(over, None)), (Ok(Step::End), Ok(Step::End)));
     }
 
     #[test]
@@ -257,6 +251,9 @@ mod tests {
         assert!(waits(&leftover(), &known, &Now { in_move: true, is_member: Some(true), ..at(0) }));
         assert!(waits(&leftover(), &known, &Now { is_host: true, ..at(9_000) }));
         assert!(waits(&leftover(), &known, &Now { down: true, ..at(9_000) }));
-        assert_eq!(next(&leftover(), &known, &Now { registered: false, ..at(0) }), Step::End);
+        assert_eq!(
+            super::step(&leftover(), &known, &Now { registered: false, ..at(0) }),
+            Ok(Step::End)
+        );
     }
 }

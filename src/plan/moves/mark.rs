@@ -1,16 +1,14 @@
 //! Marks a replica for decommission.
 
-use super::attempts::Paused;
 use super::fields;
 use super::movable::Stamp;
-use super::origin::Origin;
 use crate::capability::{MOVES, may_copy};
 use crate::cluster::Cluster;
 use crate::data_partition::lost_its_leader;
 use crate::ids::NodeSetId;
 use crate::model::{
-    DataPartition, DecommissionStatus, DecommissionType, Move, PartitionKind, Phase, StepTaken,
-    Task,
+    DataPartition, DecommissionStatus, DecommissionType, Move, Origin, PartitionKind, Phase,
+    StepTaken, Task,
 };
 use crate::partition::Partition;
 use crate::placement::zone_media;
@@ -120,11 +118,11 @@ pub fn judge(
         return Verdict::Refuse(why);
     }
     if let Some(mv) = under_way {
-        if Paused::is(mv) && mv.from == request.from {
+        if mv.is_paused && mv.from == request.from {
             return Verdict::Resume;
         }
         let heavier = mv.task.is_decommission()
-            && Origin::of(mv).kind == DecommissionType::MANUAL
+            && mv.origin.kind == DecommissionType::MANUAL
             && request.weight > mv.weight;
         return Verdict::Performing {
             heavier: heavier.then_some(request.weight),
@@ -303,7 +301,7 @@ pub fn mark(
         steps: vec![StepTaken { step: "requested".into(), at: stamp.secs, error: String::new() }],
         ..Move::default()
     };
-    mv.extra.set_part(&Origin { cause: None, from_disk: disk, kind: request.kind });
+    mv.origin = Origin { cause: None, from_disk: disk, kind: request.kind };
     fields::queued(dp, &mv, request.term);
     fields::log(dp, DecommissionStatus::MARKED, (&request.condition, ""), stamp);
     mv
@@ -319,7 +317,7 @@ mod tests {
         let (world, _, dp) = World::with_data_partition(4);
         let from = dp.hosts[0].clone();
         let mut mv = Move { task: Task::Relay, from: from.clone(), weight: 4, ..Move::default() };
-        mv.extra.set_part(&Origin { kind: DecommissionType::MANUAL, ..Origin::default() });
+        mv.origin = Origin { kind: DecommissionType::MANUAL, ..Origin::default() };
         let raised = [2, 4, 6].map(|weight| {
             let request = DecommissionRequest { from: from.clone(), weight, ..Default::default() };
             match judge(&world.view(), &dp, Some(&mv), &request) {

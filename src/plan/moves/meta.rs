@@ -14,15 +14,16 @@ pub mod target;
 #[cfg(test)]
 mod tests;
 
-use super::gate::{Basis, Proof, Refusal, permit_meta, permit_meta_by_force};
+use super::gate::{Basis, Refusal, permit_meta, permit_meta_by_force};
 use super::movable::{Effect, Movable, MoveOf, Stamp, is_relieved, leftover};
 use super::{
-    Action, AfterAnswer, Answer, Ask, MoveChange, Reached, advance, attempts, finish, source, wait,
-    wait_to_remove, wait_until,
+    Action, AfterAnswer, Answer, Ask, BACK_WITHIN, JOIN_TRIES, LATE_MAX, MoveChange,
+    RETRY_LACKING_AFTER, Reached, advance, attempts, finish, source, wait, wait_to_remove,
+    wait_until,
 };
-use super::{BACK_WITHIN, JOIN_TRIES, LATE_MAX, RETRY_LACKING_AFTER};
 use crate::capability::may_copy;
 use crate::life::Life;
+use crate::model::own::move_details::Proof;
 use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
 use crate::partition::{Partition, life, runs_raft};
 use crate::quorum::Quorum;
@@ -58,8 +59,8 @@ pub(super) fn action(view: &View<'_>, mp: &MetaPartition) -> Action {
 }
 
 impl Movable for MetaPartition {
-    fn next(&self, view: &View<'_>) -> super::Next {
-        action(view, self).into()
+    fn action(view: &View<'_>, partition: &Self) -> Action {
+        action(view, partition)
     }
 
     fn after_answer(view: &View<'_>, ask: &Ask, answer: Answer) -> AfterAnswer {
@@ -134,7 +135,6 @@ impl Movable for MetaPartition {
             MoveChange::RepairedFrom { .. }
             | MoveChange::Primed { .. }
             | MoveChange::Copied { .. }
-            | MoveChange::CaughtUp
             | MoveChange::Doubted
             | MoveChange::Restart
             | MoveChange::Elected => {}
@@ -183,7 +183,7 @@ impl Movable for MetaPartition {
 }
 
 fn note_comparison(mv: &mut Move) {
-    mv.extra.set_part(&Proof { is_made: true, ..Proof::default() });
+    mv.proof = Proof { is_made: true, ..Proof::default() };
 }
 
 /// The next target is to be chosen.

@@ -25,10 +25,8 @@ pub mod leftover;
 pub mod mark;
 pub mod meta;
 pub mod movable;
-pub mod origin;
 pub mod precedence;
 pub mod queue;
-mod released;
 pub mod replica_meta;
 pub mod reservations;
 pub mod room;
@@ -51,8 +49,6 @@ use bytes::Bytes;
 use movable::{Movable, MoveOf};
 use std::sync::Arc;
 use std::time::Duration;
-
-pub use released::{Next, Wait};
 
 /// What a move does next.
 #[derive(Clone, Debug, PartialEq)]
@@ -88,10 +84,6 @@ pub enum Ask {
     Copy { from: Vec<String> },
     /// Prove that the new replica is complete. In phase `Leaving`: that the others have all that the old one has.
     Verify { from: Vec<String> },
-    /// [`Ask::Copy`] from one host. A released name: the planner does not use it.
-    Repair { on: String, from: String },
-    /// Clear the repairing flag unless it is still needed. A released name, too.
-    EndRepair { of: String },
     /// Let the node try to become leader.
     Lead { on: String },
     /// Delete the node's replica, then let `lead` try to become leader.
@@ -169,8 +161,6 @@ pub enum MoveChange {
     Primed { baseline: Option<Baseline> },
     /// It has all extents, and runs raft.
     Copied { bytes: u64, baseline: Option<Baseline> },
-    /// [`MoveChange::Copied`] without a baseline. A released name: the planner does not use it.
-    CaughtUp,
     /// This host becomes the first one: it repairs the new replica.
     RepairedFrom { host: String },
     /// The new replica is complete.
@@ -300,8 +290,8 @@ impl<'a> MoveView<'a> {
 
     pub fn action(&self) -> Action {
         match self.mv.kind {
-            PartitionKind::Data => self.data().step(Action::Change, data::action),
-            PartitionKind::Meta => self.meta().step(Action::Change, meta::action),
+            PartitionKind::Data => self.data().action(),
+            PartitionKind::Meta => self.meta().action(),
         }
     }
 
@@ -415,8 +405,8 @@ fn source(peers: &InternedList<Peer>, mv: &Move) -> Peer {
 pub(crate) fn advance(mv: &mut Move, phase: Phase) {
     assert!(LEGAL.contains(&(mv.phase, phase)), "a move goes from {:?} to {phase:?}", mv.phase);
     mv.phase = phase;
-    mv.extra.remove_part::<settling::Settling>();
+    mv.settling = Default::default();
     if !matches!(phase, Phase::Electing | Phase::Leaving | Phase::Deleting) {
-        mv.extra.remove_part::<gate::Proof>();
+        mv.proof = Default::default();
     }
 }

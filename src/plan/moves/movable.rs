@@ -1,10 +1,9 @@
 //! What moves of data replicas and of meta replicas have in common.
 
-use super::gate::Proof;
 use super::gate::may_be_expelled;
 use super::{
-    Action, AfterAnswer, Answer, Ask, IN_DOUBT_FOR, LATE_MAX, Memory, MoveChange, Next, Reached,
-    finish, wait,
+    Action, AfterAnswer, Answer, Ask, IN_DOUBT_FOR, LATE_MAX, Memory, MoveChange, Reached, finish,
+    wait,
 };
 use crate::capability::members;
 use crate::cluster::Cluster;
@@ -29,7 +28,7 @@ const ATTEMPTS_MAX: usize = 16;
 /// A partition whose replicas move, and what only its kind does about it.
 pub trait Movable: Partition {
     /// The next step of a move that is not cancelled.
-    fn next(&self, view: &MoveOf<'_, Self>) -> Next;
+    fn action(view: &MoveOf<'_, Self>, partition: &Self) -> Action;
 
     /// What follows from the answer to a request.
     fn after_answer(view: &MoveOf<'_, Self>, ask: &Ask, answer: Answer) -> AfterAnswer;
@@ -51,18 +50,13 @@ pub struct MoveOf<'a, P> {
 
 impl<'a, P: Movable> MoveOf<'a, P> {
     /// The next step.
-    pub fn next(&self) -> Next {
-        self.step(Next::Change, |view, partition| partition.next(view))
-    }
-
-    /// `ends` a move that is cancelled or has lost its partition. Any other one `goes_on`.
-    pub(super) fn step<T>(&self, ends: fn(MoveChange) -> T, goes_on: fn(&Self, &P) -> T) -> T {
+    pub fn action(&self) -> Action {
         let Some(partition) = self.partition else {
             let ending = Ending::PartitionGone;
-            return ends(MoveChange::Finish { ending, why: None, confirmed: false });
+            return Action::Change(MoveChange::Finish { ending, why: None, confirmed: false });
         };
         let stop = self.mv.cancelled.then(|| self.stop()).flatten();
-        stop.map_or_else(|| goes_on(self, partition), ends)
+        stop.map_or_else(|| P::action(self, partition), Action::Change)
     }
 
     /// How a cancelled move ends. While the source has its replica, the new one is removed again.
@@ -108,7 +102,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
         let before_comparison = doubtful
             && (kind, phase) == (PartitionKind::Meta, Phase::Leaving)
             && task != Task::Relay
-            && self.mv.extra.part::<Proof>().is_made;
+            && self.mv.proof.is_made;
         (self.memory.in_doubt || of_another || before_comparison) && !self.disproved()
     }
 
@@ -378,7 +372,6 @@ fn note(change: &MoveChange, mv: &mut Move, stamp: &Stamp) {
         MoveChange::RepairedFrom { host } => format!("repairing from {host}"),
         MoveChange::Primed { .. } => format!("{} started copying", mv.to.addr),
         MoveChange::Copied { bytes, .. } => format!("{} has copied {bytes} bytes", mv.to.addr),
-        MoveChange::CaughtUp => format!("{} has caught up", mv.to.addr),
         MoveChange::Verified { .. } if mv.phase == Phase::Leaving => {
             "the replicas were compared".to_owned()
         }

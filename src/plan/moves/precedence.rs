@@ -3,17 +3,13 @@
 //! A partition has one move at a time. A queued one makes way for a more urgent request. It is kept in
 //! the record of the move that has displaced it, and is queued again when that ends.
 
-use super::attempts::Paused;
 use super::fields;
-use super::gate::Forced;
 use super::movable::left_at;
-use super::origin::Origin;
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::life::Life;
-use crate::model::record::Extension;
 use crate::model::{
-    DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, Duty, Move,
+    DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, Displaced, Duty, Move,
     PartitionKind, Phase, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
@@ -21,7 +17,6 @@ use crate::partition::life;
 use crate::quorum::Quorum;
 use crate::state::State;
 use crate::waits::Reason;
-use serde::{Deserialize, Serialize};
 
 /// The actors whose moves have a rank of their own.
 pub const RECOVER: &str = "/recover";
@@ -68,7 +63,7 @@ impl Rank {
 
 /// The master has chosen the replica that this move removes.
 pub fn is_automatic(mv: &Move) -> bool {
-    mv.duty.is_some() || mv.actor == SCRUB_REPAIR || Origin::of(mv).kind == DecommissionType::AUTO
+    mv.duty.is_some() || mv.actor == SCRUB_REPAIR || mv.origin.kind == DecommissionType::AUTO
 }
 
 /// Whether the move makes way for a request of this rank that replaces the replica on `replaced`, if any.
@@ -79,7 +74,7 @@ pub fn yields(state: &State, mv: &Move, rank: Rank, replaced: &str) -> bool {
         return false;
     };
     let is_beside = dp.has_host(&mv.from) && mv.from != replaced;
-    (is_beside || mv.failures > 0 || Paused::is(mv) || Rank::of_move(mv) == Rank::Duty)
+    (is_beside || mv.failures > 0 || mv.is_paused || Rank::of_move(mv) == Rank::Duty)
         && !mutant!("a queued move holds up healing")
 }
 
@@ -90,7 +85,7 @@ pub fn is_stalled(state: &State, mv: &Move) -> bool {
     let is_down =
         |host: &&String| state.autopilot.as_ref().is_some_and(|it| it.outages.contains_key(*host));
     let mut down = dp.hosts.iter().filter(is_down);
-    Paused::is(mv)
+    mv.is_paused
         || match mv.phase {
             _ if mv.raft_force => mv.phase == Phase::Waiting && mv.failures > 0,
             Phase::Waiting => mv.failures > 0 || down.any(|host| *host != mv.from),
@@ -98,109 +93,56 @@ pub fn is_stalled(state: &State, mv: &Move) -> bool {
         }
 }
 
-/// A queued move, and what its partition's record said of it.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct Displaced {
-    pub mv: Move,
-    pub disk: String,
-    /// The generation of its drain.
-    pub term: u64,
+/// Takes the move's marks off its partition.
+pub fn displace(dp: &mut DataPartition, mv: &Move) -> Displaced {
+    let displaced = Displaced {
+        mv: mv.clone(),
+        disk: dp.decommission_src_disk_path.to_string(),
+        term: dp.decommission_term,
+    };
+    fields::clear(dp);
+    displaced
 }
 
-impl Extension for Displaced {
-    const NAME: &'static str = "displaced";
+/// All that will be queued again, each with the move that it waits for.
+pub fn all_displaced(state: &State) -> impl Iterator<Item = (&Move, Displaced)> {
+    state.moves.values().flat_map(|mv| Displaced::chain(mv).map(move |it| (&**mv, it)))
 }
 
-impl Displaced {
-    /// Takes the move's marks off its partition.
-    pub fn take(dp: &mut DataPartition, mv: &Move) -> Self {
-        let displaced = Self {
-            mv: mv.clone(),
-            disk: dp.decommission_src_disk_path.to_string(),
-            term: dp.decommission_term,
-        };
-        fields::clear(dp);
-        displaced
-    }
+/// Its old replica has left, or a Go master may have removed it. Only the move itself can make up for that.
+pub fn outlasts_cancellation(displaced: &Displaced, dp: &DataPartition) -> bool {
+    displaced.mv.task.is_decommission()
+        && (!dp.has_host(&displaced.mv.from) || displaced.mv.actor == ADOPTED)
+}
 
-    /// The move that waits behind this one.
-    pub fn behind(mv: &Move) -> Option<Self> {
-        let mut it: Self = mv.extra.part();
-        (it.mv.kind, it.mv.partition) = (mv.kind, mv.partition);
-        (it.mv.number > 0).then_some(it)
+/// Marks the partition again, and returns the move. Its attempts and waits are reset.
+pub fn requeue(
+    displaced: Displaced,
+    state: &State,
+    dp: &mut DataPartition,
+    wall_secs: i64,
+) -> Move {
+    let drain = state.decommission_disks_of(&displaced.mv.from).find(|it| displaced.is_of(it));
+    let is_paused = displaced.mv.is_paused
+        || drain.is_some_and(|it| it.decommission_status == DecommissionStatus::PAUSE);
+    let mv = Move {
+        failures: 0,
+        error: String::new(),
+        asked: wall_secs,
+        since: wall_secs,
+        ..displaced.mv
+    };
+    let mut mv = mv.with_pause(is_paused && mv.task.is_decommission() && !mv.cancelled);
+    // Another move has filled its old node meanwhile. The operator has not given up that replica.
+    if left_at(&mv).is_some() && dp.has_host(&mv.from) {
+        mv.raft_force = false;
+        mv.is_forced = false;
     }
-
-    /// All moves that wait behind this one.
-    pub(crate) fn chain(mv: &Move) -> impl Iterator<Item = Self> + use<> {
-        std::iter::successors(Self::behind(mv), |it| Self::behind(&it.mv))
+    dp.restore_replica = RestoreReplica::FORBIDDEN;
+    if mv.task != Task::Add {
+        fields::queued(dp, &mv, displaced.term);
     }
-
-    /// All that will be queued again, each with the move that it waits for.
-    pub fn all(state: &State) -> impl Iterator<Item = (&Move, Self)> {
-        state.moves.values().flat_map(|mv| Self::chain(mv).map(move |it| (&**mv, it)))
-    }
-
-    /// Takes the move with this number out of the queue behind `first`.
-    pub fn remove(first: &mut Move, number: u64) -> Option<Move> {
-        let mut next = Self::behind(first)?;
-        if next.mv.number == number {
-            first.extra.set_part(&Self::behind(&next.mv).unwrap_or_default());
-            return Some(next.mv);
-        }
-        let removed = Self::remove(&mut next.mv, number);
-        first.extra.set_part(&next);
-        removed
-    }
-
-    /// Marks the move with this number as cancelled, and leaves it in the queue behind `first`.
-    pub fn mark_cancelled(first: &mut Move, number: u64) {
-        let Some(mut next) = Self::behind(first) else { return };
-        if next.mv.number == number {
-            next.mv = Move { cancelled: true, ..Paused::set(&next.mv, false) };
-        } else {
-            Self::mark_cancelled(&mut next.mv, number);
-        }
-        first.extra.set_part(&next);
-    }
-
-    /// Its old replica has left, or a Go master may have removed it. Only the move itself can make up for that.
-    pub fn outlasts_cancellation(&self, dp: &DataPartition) -> bool {
-        self.mv.task.is_decommission() && (!dp.has_host(&self.mv.from) || self.mv.actor == ADOPTED)
-    }
-
-    pub fn queued(&self) -> &Move {
-        &self.mv
-    }
-
-    pub fn is_of(&self, drain: &DecommissionDisk) -> bool {
-        (&self.mv.from, &self.disk) == (&drain.src_addr, &drain.disk_path)
-    }
-
-    /// Marks the partition again, and returns the move. Its attempts and waits are reset.
-    pub fn restore(self, state: &State, dp: &mut DataPartition, wall_secs: i64) -> Move {
-        let drain = state.decommission_disks_of(&self.mv.from).find(|it| self.is_of(it));
-        let is_paused = Paused::is(&self.mv)
-            || drain.is_some_and(|it| it.decommission_status == DecommissionStatus::PAUSE);
-        let mv = Move {
-            failures: 0,
-            error: String::new(),
-            asked: wall_secs,
-            since: wall_secs,
-            ..self.mv
-        };
-        let mut mv = Paused::set(&mv, is_paused && mv.task.is_decommission() && !mv.cancelled);
-        // Another move has filled its old node meanwhile. The operator has not given up that replica.
-        if left_at(&mv).is_some() && dp.has_host(&mv.from) {
-            mv.raft_force = false;
-            mv.extra.set_part(&Forced(false));
-        }
-        dp.restore_replica = RestoreReplica::FORBIDDEN;
-        if mv.task != Task::Add {
-            fields::queued(dp, &mv, self.term);
-        }
-        mv
-    }
+    mv
 }
 
 /// What a displaced move waits for.
@@ -221,16 +163,16 @@ mod tests {
         let mut dp = DataPartition::clone(&world.data_partition(&volume, 7));
         let (partition, from) = (dp.partition_id, dp.hosts[0].clone());
         let drain = Move { number: 4, partition, task: Task::Replace, from, ..Move::default() };
-        let displaced = Displaced::take(&mut dp, &Paused::set(&drain, true));
-        assert!(!displaced.outlasts_cancellation(&dp));
+        let displaced = displace(&mut dp, &drain.with_pause(true));
+        assert!(!outlasts_cancellation(&displaced, &dp));
         dp.hosts.retain(|host| *host != drain.from);
-        assert!(displaced.outlasts_cancellation(&dp));
+        assert!(outlasts_cancellation(&displaced, &dp));
 
         let mut first = Move { number: 7, partition, ..Move::default() };
-        first.extra.set_part(&displaced);
+        first.displaced = Some(Box::new(displaced));
         Displaced::mark_cancelled(&mut first, 4);
-        let again = Displaced::behind(&first).unwrap().restore(&world.state, &mut dp, 0);
-        assert_eq!((again.number, again.cancelled, Paused::is(&again)), (4, true, false));
+        let again = requeue(Displaced::behind(&first).unwrap(), &world.state, &mut dp, 0);
+        assert_eq!((again.number, again.cancelled, again.is_paused), (4, true, false));
     }
 
     #[test]
@@ -243,9 +185,9 @@ mod tests {
             let left = StepTaken { step: format!("{from} has left"), at: 1, error: String::new() };
             let steps = Vec::from_iter(has_left.then_some(left));
             let mut mv = Move { number: 4, from, steps, raft_force: true, ..Move::default() };
-            mv.extra.set_part(&Forced(true));
-            let again = Displaced::take(&mut dp, &mv).restore(&world.state, &mut dp, 0);
-            assert_eq!([again.raft_force, again.extra.part::<Forced>().0], [!has_left; 2]);
+            mv.is_forced = true;
+            let again = requeue(displace(&mut dp, &mv), &world.state, &mut dp, 0);
+            assert_eq!([again.raft_force, again.is_forced], [!has_left; 2]);
         }
     }
 

@@ -2,22 +2,21 @@
 //!
 //! The use of each limit is counted from the moves themselves, so there are no tokens to release.
 
-use super::attempts::{self, Paused};
-use super::origin::Origin;
 use super::precedence::{is_automatic, is_stalled};
 use super::room::{Incoming, may_be_reserved, size_of};
 use super::settling::has_copied;
-use super::{BACK_WITHIN, LATE_MAX, MoveChange, allowed, drain, mark};
-use crate::autopilot::{Cause, Drains, Refusal};
+use super::{BACK_WITHIN, LATE_MAX, MoveChange, allowed, attempts, drain, mark};
+use crate::autopilot::{Drains, Refusal};
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
 use crate::local_clients;
-use crate::model::{DataPartition, DecommissionType, Ending, Move, PartitionKind, Phase, Task};
+use crate::model::{
+    Cause, DataPartition, DecommissionType, Ending, Move, PartitionKind, Phase, Task,
+};
 use crate::mutants::mutant;
 use crate::writes::{Budgets, leaves_half};
 
 use crate::eligibility::{Chooser, NewReplica, Site};
-use crate::overdue::Overdue;
 use crate::partition::live_hosts;
 use crate::placement::{self, Random, Selectors, data_target_for};
 use crate::state::State;
@@ -26,8 +25,6 @@ use crate::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, Lack, errors, no_node};
 use std::collections::BTreeMap;
-
-pub use super::released::{Start, start};
 
 /// Concurrent moves into a node set. The autopilot has its own budgets, and obeys only another value.
 pub const SET_LIMIT_DEFAULT: usize = 10;
@@ -50,7 +47,6 @@ pub struct Loads {
     /// Bytes on their way to each disk; counted when a move first needs it.
     incoming: Option<Incoming>,
     budgets: Option<Budgets>,
-    overdue: Option<Overdue>,
 }
 
 impl Loads {
@@ -102,28 +98,23 @@ impl Loads {
     fn budgets(&mut self, cluster: &Cluster<'_>) -> &Budgets {
         self.budgets.get_or_insert_with(|| Budgets::of(cluster))
     }
-
-    /// The replica may have overwrites that all others lost with their power, and a scrub can still find
-    /// that out. An operator's move waits for a limited time.
-    fn awaits_scrub(&mut self, cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
-        let overdue = self.overdue.get_or_insert_with(|| Overdue::of(cluster.state));
-        overdue.may_be_only_right(dp, &mv.from)
-            && live_hosts(cluster, dp).len() == dp.hosts.len()
-            && mark::bad_hosts(cluster.reports, dp).is_empty()
-            && !mv.raft_force
-            && match is_automatic(mv) {
-                true => Origin::of(mv).cause != Some(Cause::DiskBroken),
-                false => {
-                    mv.asked.abs_diff(cluster.wall_secs) < SCRUB_AWAITED_SECS
-                        && !cluster.state.damage.contains_key(&dp.partition_id)
-                }
-            }
-    }
 }
 
-/// The move of a data partition is paused until an operator resumes it.
-pub fn is_paused(_: &State, mv: &Move) -> bool {
-    Paused::is(mv)
+/// The replica may have overwrites that all others lost with their power, and a scrub can still find
+/// that out. An operator's move waits for a limited time.
+fn awaits_scrub(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
+    let overdue = &cluster.state.scrubber().overdue;
+    overdue.may_be_only_right(dp, &mv.from)
+        && live_hosts(cluster, dp).len() == dp.hosts.len()
+        && mark::bad_hosts(cluster.reports, dp).is_empty()
+        && !mv.raft_force
+        && match is_automatic(mv) {
+            true => mv.origin.cause != Some(Cause::DiskBroken),
+            false => {
+                mv.asked.abs_diff(cluster.wall_secs) < SCRUB_AWAITED_SECS
+                    && !cluster.state.damage.contains_key(&dp.partition_id)
+            }
+        }
 }
 
 /// The first change of a decommission that may begin. What it takes of the limits is added to `loads` and `drains`.
@@ -152,7 +143,7 @@ pub fn admit(
             format!("dp({id}) can not find first host({first}) replica"),
         );
     };
-    if Origin::of(mv).kind == DecommissionType::AUTO
+    if mv.origin.kind == DecommissionType::AUTO
         && !cluster.state.settings.enable_auto_decommission_disk
     {
         return fail("begin", "disable auto  decommission".into());
@@ -174,7 +165,7 @@ pub fn admit(
             ),
         );
     }
-    if dp.has_host(&mv.from) && loads.awaits_scrub(cluster, dp, mv) {
+    if dp.has_host(&mv.from) && awaits_scrub(cluster, dp, mv) {
         return Err(Reason::Scrub);
     }
     if !mv.to_given && dp.has_host(&mv.from) && dp.hosts.len() > usize::from(dp.replica_num) {
@@ -407,7 +398,7 @@ mod tests {
         world.put(mv.clone());
         world.put(dp);
         assert_ne!(Loads::of(&world.state), Loads::default());
-        world.put(Paused::set(&mv, true));
+        world.put(mv.with_pause(true));
         assert_eq!(Loads::of(&world.state), Loads::default());
     }
 
@@ -432,17 +423,18 @@ mod tests {
         };
         let decide = |world: &World| {
             let (cluster, mut random) = (world.view(), crate::world::random(1));
-            start(&cluster, &mut Selectors::default(), &mut Loads::default(), &dp, &mv, &mut random)
+            let taken = (&mut Loads::default(), &mut Drains::new(&cluster));
+            admit(&cluster, &mut Selectors::default(), taken, &dp, &mv, &mut random)
         };
-        assert!(matches!(decide(&world), Start::Wait(_)));
+        assert!(decide(&world).is_err());
         world.pass(20);
         world.hear_data_partitions(&[&dp]);
         assert!(
-            matches!(decide(&world), Start::Change(MoveChange::Later { .. })),
+            matches!(decide(&world), Ok(MoveChange::Later { .. })),
             "it is silent: the attempt failed"
         );
         world.hear_all();
-        assert!(matches!(decide(&world), Start::Change(MoveChange::Begin { .. })));
+        assert!(matches!(decide(&world), Ok(MoveChange::Begin { .. })));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 
 use super::leftover::{self, Known};
 use super::movable::{Effect, Movable, MoveOf, Stamp, apply_change};
-use super::{AfterAnswer, Answer, Ask, LATE_MAX, Memory, MoveChange, Next, Reached};
+use super::{Action, AfterAnswer, Answer, Ask, LATE_MAX, Memory, MoveChange, Reached};
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, PartitionId, Term};
 use crate::life::Life;
@@ -205,11 +205,11 @@ impl<P: Staged> Stage<P> {
         })
     }
 
-    pub fn next(&mut self) -> Next {
+    pub fn next(&mut self) -> Action {
         if P::KIND == PartitionKind::Meta {
             self.memory.since.get_or_insert(self.world.now);
         }
-        self.with_view(|view| view.next())
+        self.with_view(|view| view.action())
     }
 
     /// Executes a request on the nodes.
@@ -230,8 +230,6 @@ impl<P: Staged> Stage<P> {
             | Ask::Find { .. }
             | Ask::Prime { .. }
             | Ask::Copy { .. }
-            | Ask::Repair { .. }
-            | Ask::EndRepair { .. }
             | Ask::Verify { .. } => {}
         }
     }
@@ -269,16 +267,16 @@ impl<P: Staged> Stage<P> {
     }
 
     /// Does the next step. A request gets this answer. `executed`: the nodes execute it.
-    pub fn step(&mut self, answer: Answer, executed: bool) -> Next {
+    pub fn step(&mut self, answer: Answer, executed: bool) -> Action {
         self.step_recorded(answer, executed, true)
     }
 
     /// The same. `recorded`: what follows from the answer is committed.
-    fn step_recorded(&mut self, answer: Answer, executed: bool, recorded: bool) -> Next {
+    fn step_recorded(&mut self, answer: Answer, executed: bool, recorded: bool) -> Action {
         let next = self.next();
         match &next {
-            Next::Wait(_) => {}
-            Next::Begin => {
+            Action::Wait(..) => {}
+            Action::Begin => {
                 let mv = self.mv.as_ref().expect("a move is under way");
                 let free = (1..=P::NODES).map(P::node).find(|node| {
                     !self.record.has_host(node) && *node != mv.from && !self.left.contains_key(node)
@@ -296,8 +294,8 @@ impl<P: Staged> Stage<P> {
                     self.change(&MoveChange::Later { why: ApiError::internal("no node") });
                 }
             }
-            Next::Change(change) => drop(self.change(change)),
-            Next::Ask(ask) => {
+            Action::Change(change) => drop(self.change(change)),
+            Action::Ask(ask) => {
                 if executed {
                     self.execute(ask);
                 } else if matches!(answer, Answer::Unknown(_)) {
@@ -328,7 +326,7 @@ impl<P: Staged> Stage<P> {
     }
 
     /// Does the next step, and all goes well.
-    pub fn well(&mut self) -> Next {
+    pub fn well(&mut self) -> Action {
         self.step(done(), true)
     }
 
@@ -368,7 +366,7 @@ impl<P: Staged> Stage<P> {
 
     /// The leader dies while its request is under way.
     pub fn die(&mut self) {
-        if let Some(Next::Ask(ask)) = self.mv.is_some().then(|| self.next()) {
+        if let Some(Action::Ask(ask)) = self.mv.is_some().then(|| self.next()) {
             self.late.push((self.world.now, ask));
         }
         self.new_leader();
@@ -402,8 +400,8 @@ impl<P: Staged> Stage<P> {
                 is_member: self.record.is_member(&cluster, &addr, known.since),
                 can_expel: expels.is_some(),
             };
-            match leftover::next(&left, &known, &now) {
-                leftover::Step::Wait(_) => continue,
+            let Ok(step) = leftover::step(&left, &known, &now) else { continue };
+            match step {
                 leftover::Step::End => {
                     self.left.remove(&addr);
                     continue;
@@ -497,7 +495,7 @@ impl<P: Staged> Stage<P> {
             Event::Step { answer, executed } if self.mv.is_some() => {
                 drop(match answer {
                     0 => self.well(),
-                    1 if *executed && matches!(self.next(), Next::Ask(ask) if ask.is_long()) => {
+                    1 if *executed && matches!(self.next(), Action::Ask(ask) if ask.is_long()) => {
                         self.step(flawed(), true)
                     }
                     1 => self.step(no(), false),

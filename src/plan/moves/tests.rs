@@ -3,7 +3,7 @@
 
 use super::allowed::{expelled_by, is_member};
 use super::stage::{Event, ID, Stage, Staged, assert_step, done, events, flawed, no, unknown};
-use super::{Answer, Ask, MoveChange, Next, PATIENCE_SECS};
+use super::{Action, Answer, Ask, MoveChange, PATIENCE_SECS};
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, VolumeId};
 use crate::model::{
@@ -105,7 +105,7 @@ impl Stage<DataPartition> {
 
     /// Compares the replica that is to leave with those that stay.
     fn compare(&mut self) {
-        assert_step!(self.well(), Next::Ask(Ask::Verify { .. }));
+        assert_step!(self.well(), Action::Ask(Ask::Verify { .. }));
     }
 
     /// These nodes have been down for so many seconds.
@@ -130,13 +130,13 @@ impl Stage<DataPartition> {
 #[test]
 fn a_replica_is_added_in_the_order_of_v3_5_3() {
     let mut stage = Stage::new(3).adding(4);
-    assert_step!(stage.well(), Next::Ask(Ask::AddMember { via, .. }) if via == [node(1)]);
+    assert_step!(stage.well(), Action::Ask(Ask::AddMember { via, .. }) if via == [node(1)]);
     assert_eq!(
         (stage.hosts(), stage.held.len()),
         (nodes(&[1, 2, 3, 4]), 3),
         "a host before it holds a replica"
     );
-    assert_step!(stage.well(), Next::Ask(Ask::Create { on }) if on == node(4));
+    assert_step!(stage.well(), Action::Ask(Ask::Create { on }) if on == node(4));
     assert!(stage.record.is_recover && stage.record.decommission_dst_addr == node(4));
     stage.finish();
     assert_eq!(
@@ -153,8 +153,8 @@ fn a_replica_is_added_in_the_order_of_v3_5_3() {
 fn a_move_that_asks_again_shows_why_the_node_refused() {
     let mut stage = Stage::moved_up_to(Phase::Leaving);
     stage.step(unknown(), false);
-    let Next::Wait(wait) = stage.next() else { panic!("it does not wait") };
-    assert!(wait.why.ends_with(": lost"), "{}", wait.why);
+    let Action::Wait(reason, _) = stage.next() else { panic!("it does not wait") };
+    assert!(reason.to_string().ends_with(": lost"), "{}", reason);
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn a_replica_is_restored_from_its_backup_or_nothing_is_left_of_the_attempt() {
         let mut stage = Stage::new(3).adding(4);
         stage.mv.as_mut().expect("just asked for").backup_disk = "/disk2".into();
         stage.step(Answer::Done(String::new()), true);
-        assert_eq!(stage.next(), Next::Ask(Ask::Restore { on: node(4), disk: "/disk2".into() }));
+        assert_eq!(stage.next(), Action::Ask(Ask::Restore { on: node(4), disk: "/disk2".into() }));
         stage.step(answer, done);
         stage.rest(3);
         assert_eq!(stage.record.restore_replica, RestoreReplica::STOP);
@@ -217,7 +217,7 @@ fn a_replica_that_could_not_be_created_takes_its_member_along() {
     stage.well();
     stage.step(no(), false);
     assert!(
-        matches!(stage.step(no(), false), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(4))
+        matches!(stage.step(no(), false), Action::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(4))
     );
     assert_eq!(stage.hosts(), nodes(&[1, 2, 3, 4]), "a host until the raft group has given it up");
     stage.world.pass(3);
@@ -268,7 +268,7 @@ fn a_deletion_in_doubt_goes_on_after_a_change_of_leader() {
         stage.step(unknown(), executed);
         assert!(stage.mv.is_some());
         stage.new_leader();
-        assert!(matches!(stage.next(), Next::Wait(_)), "it has heard no node");
+        assert!(matches!(stage.next(), Action::Wait(..)), "it has heard no node");
         stage.hear();
         stage.step(no(), false);
         assert!(
@@ -292,7 +292,10 @@ fn the_last_healthy_replica_stays() {
             let report = DataPartitionReport { is_repairing: bad == 0, ..stage.report(bad, false) };
             stage.world.hear_replicas(&node(i), &[report]);
         }
-        assert_step!(stage.well(), Next::Change(MoveChange::Finish { ending: Ending::Failed, .. }));
+        assert_step!(
+            stage.well(),
+            Action::Change(MoveChange::Finish { ending: Ending::Failed, .. })
+        );
         assert_eq!(stage.hosts(), nodes(&[1, 2, 3]));
     }
 }
@@ -306,13 +309,13 @@ fn a_raft_group_that_elects_another_leader_is_asked_again_before_the_partition_w
     stage.well();
     stage.memory.since = Some(stage.world.now);
     assert!(
-        matches!(stage.next(), Next::Wait(wait) if wait.why.contains("electing")),
+        matches!(stage.next(), Action::Wait(reason, _) if reason.to_string().contains("electing")),
         "its leader has just left"
     );
     stage.pass(3);
     for _ in 0..3 {
-        assert_step!(stage.step(no(), false), Next::Ask(Ask::AddMember { .. }));
-        assert_step!(stage.next(), Next::Wait(_));
+        assert_step!(stage.step(no(), false), Action::Ask(Ask::AddMember { .. }));
+        assert_step!(stage.next(), Action::Wait(..));
         stage.pass(3);
     }
     stage.finish();
@@ -325,9 +328,9 @@ fn a_decommission_begins_when_a_node_that_was_only_restarted_is_back() {
     let mut stage = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
     stage.pass(20);
     stage.world.hear_replicas(&node(2), &[stage.report(-1, false)]);
-    assert_step!(stage.well(), Next::Wait(wait) if wait.why.contains("unless it is back"));
+    assert_step!(stage.well(), Action::Wait(reason, _) if reason.to_string().contains("unless it is back"));
     stage.hear();
-    assert_step!(stage.well(), Next::Begin);
+    assert_step!(stage.well(), Action::Begin);
 
     for overdue in [0, 1, 100] {
         let mut late = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
@@ -345,9 +348,9 @@ fn replicas_move_also_while_their_volume_waits_for_its_deletion() {
     let volume = Volume::clone(&stage.world.state.volumes[&VolumeId(8)]);
     let marked = Volume { status: VolumeStatus::MARK_DELETE, forbidden: true, ..volume };
     stage.world.put(marked.clone());
-    assert_eq!(stage.next(), Next::Begin);
+    assert_eq!(stage.next(), Action::Begin);
     stage.world.put(Volume { forbidden: false, ..marked });
-    assert_step!(stage.next(), Next::Change(MoveChange::Finish { ending: Ending::Done, .. }));
+    assert_step!(stage.next(), Action::Change(MoveChange::Finish { ending: Ending::Done, .. }));
 }
 
 #[test]
@@ -367,7 +370,7 @@ fn a_cancelled_relay_of_the_only_replica_leaves_no_member_without_one() {
 fn a_paused_repair_is_resumed_but_a_member_without_a_replica_is_taken_back() {
     for has_replica in [true, false] {
         let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Repairing, &node(4), &node(3));
-        stage.mv = stage.mv.as_ref().map(|it| super::attempts::Paused::set(it, true));
+        stage.mv = stage.mv.as_ref().map(|it| it.with_pause(true));
         stage.save();
         if !has_replica {
             stage.held.remove(&node(3));
@@ -377,7 +380,7 @@ fn a_paused_repair_is_resumed_but_a_member_without_a_replica_is_taken_back() {
         for _ in 0..20 {
             stage.hear_after(60);
         }
-        let is_retracted = matches!(stage.next(), Next::Change(MoveChange::Reject { .. }));
+        let is_retracted = matches!(stage.next(), Action::Change(MoveChange::Reject { .. }));
         assert_eq!(is_retracted, !has_replica, "{:?}", stage.next());
     }
 }
@@ -387,7 +390,7 @@ fn a_cancelled_relay_keeps_the_new_replica_when_the_old_one_has_left() {
     let mut stage = Stage::new(1).ask_for(Task::Relay, Phase::Leaving, &node(2), &node(1));
     stage.hear();
     stage.happen(&Event::Cancel);
-    assert!(!matches!(stage.next(), Next::Change(MoveChange::Retract { .. })));
+    assert!(!matches!(stage.next(), Action::Change(MoveChange::Retract { .. })));
     stage.rest(1);
 }
 
@@ -398,8 +401,8 @@ fn a_move_back_to_its_own_node_does_not_take_the_new_replica_for_the_old_one() {
         let mut stage = Stage::new(3).lack(&own).ask_for(Task::Replace, Phase::Joining, &own, &own);
         stage.mv.iter_mut().for_each(|it| (it.actor, it.cancelled) = (actor.into(), cancelled));
         stage.hear_after(6);
-        assert_step!(stage.well(), Next::Ask(Ask::AddMember { .. }));
-        assert_eq!(stage.next(), Next::Ask(Ask::Create { on: own }), "{actor}");
+        assert_step!(stage.well(), Action::Ask(Ask::AddMember { .. }));
+        assert_eq!(stage.next(), Action::Ask(Ask::Create { on: own }), "{actor}");
     }
 }
 
@@ -426,7 +429,7 @@ fn a_move_of_a_go_master_neither_ends_nor_begins_without_a_raft_leader() {
         }
         stage.pass(1_000);
         stage.hear_but(&nodes(&[2, 3]));
-        assert_step!(stage.next(), Next::Wait(_));
+        assert_step!(stage.next(), Action::Wait(..));
     }
 }
 
@@ -436,10 +439,10 @@ fn a_restarting_host_costs_a_long_queued_move_no_attempt() {
     stage.hear_after(1_000);
     stage.pass(40);
     stage.hear_but(&nodes(&[2]));
-    assert_step!(stage.next(), Next::Wait(_));
+    assert_step!(stage.next(), Action::Wait(..));
     stage.pass(40);
     stage.hear_but(&nodes(&[2]));
-    assert_step!(stage.next(), Next::Change(MoveChange::Later { .. }));
+    assert_step!(stage.next(), Action::Change(MoveChange::Later { .. }));
 }
 
 #[test]
@@ -455,7 +458,7 @@ fn a_decommission_of_one_replica_too_many_only_takes_it_off() {
         });
         stage.compare();
         let next = stage.well();
-        assert_step!(next, Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2));
+        assert_step!(next, Action::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2));
         stage.assert_ended(Ending::Done, &[1, 3]);
         stage.rest(2);
     }
@@ -482,7 +485,7 @@ fn a_member_without_a_replica_is_expelled_before_the_only_replica_gives_way() {
     stage.hear_after(131);
     stage.well();
     assert_eq!((stage.phase(), stage.members.len()), (Some(Phase::Leaving), 3));
-    assert_step!(stage.next(), Next::Wait(_));
+    assert_step!(stage.next(), Action::Wait(..));
     stage.rest(1);
 }
 
@@ -491,7 +494,7 @@ fn a_member_that_never_joined_is_given_up_where_another_node_is_lost() {
     let mut stage = Stage::new(3).adding(4);
     stage.step(unknown(), false);
     stage.outwait_late_requests(&nodes(&[3]));
-    assert_step!(stage.next(), Next::Ask(Ask::Forget { peer, .. }) if peer.addr == node(4));
+    assert_step!(stage.next(), Action::Ask(Ask::Forget { peer, .. }) if peer.addr == node(4));
 }
 
 #[test]
@@ -506,15 +509,15 @@ fn a_node_that_one_replica_still_lists_is_not_forced_out_by_a_joining_move() {
             stage.members.remove(&node(listed));
         };
         disagree(&mut stage);
-        assert_step!(stage.next(), Next::Wait(wait) if wait.why.contains("disagree"));
+        assert_step!(stage.next(), Action::Wait(reason, _) if reason.to_string().contains("disagree"));
         stage.hear_after(30);
         if !is_stale {
             disagree(&mut stage);
         }
         match (listed, is_stale, stage.next()) {
-            (_, true, Next::Ask(Ask::AddMember { .. }))
-            | (4, false, Next::Change(MoveChange::Retract { doubtful: true, .. }))
-            | (5, false, Next::Change(MoveChange::Finish { ending: Ending::Failed, .. })) => {}
+            (_, true, Action::Ask(Ask::AddMember { .. }))
+            | (4, false, Action::Change(MoveChange::Retract { doubtful: true, .. }))
+            | (5, false, Action::Change(MoveChange::Finish { ending: Ending::Failed, .. })) => {}
             wrong => panic!("{wrong:?}"),
         }
     }
@@ -525,7 +528,7 @@ fn a_wall_clock_that_goes_back_by_an_hour_holds_no_move_up() {
     let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(1), "");
     stage.world.wall_ahead -= 3_600;
     stage.hear_after(10);
-    assert_eq!(stage.next(), Next::Begin);
+    assert_eq!(stage.next(), Action::Begin);
 }
 
 #[test]
@@ -602,10 +605,10 @@ fn the_old_replica_leaves_when_the_new_one_is_verified() {
 fn a_dead_replica_leaves_first_once_its_node_has_had_the_time_to_restart() {
     let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(2), "");
     stage.lose(&[2], 54);
-    assert_step!(stage.next(), Next::Wait(wait) if wait.why.contains("unless it is back"));
+    assert_step!(stage.next(), Action::Wait(reason, _) if reason.to_string().contains("unless it is back"));
     stage.lose(&[2], 12);
     stage.well();
-    assert_step!(stage.well(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2));
+    assert_step!(stage.well(), Action::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2));
 }
 
 #[test]
@@ -615,7 +618,7 @@ fn a_host_that_dies_during_the_copy_gets_the_silent_member_dropped_by_force() {
         stage.lose(&[1], 24);
         stage.well();
         let peer = stage.peer(&node(4));
-        assert_eq!(stage.well(), Next::Ask(Ask::Forget { via: vec![node(2), node(3)], peer }));
+        assert_eq!(stage.well(), Action::Ask(Ask::Forget { via: vec![node(2), node(3)], peer }));
         assert_eq!((stage.phase(), stage.hosts()), (Some(Phase::Waiting), nodes(&[1, 2, 3])));
         assert!(stage.mv.as_ref().unwrap().attempts[0].error.contains("is down"));
     }
@@ -626,10 +629,10 @@ fn a_move_whose_old_replica_dies_during_the_copy_is_retried_soon() {
     let mut stage = Stage::moved_up_to(Phase::Repairing);
     stage.lose(&[2], 24);
     stage.well();
-    assert_step!(stage.well(), Next::Ask(Ask::Forget { .. }));
+    assert_step!(stage.well(), Action::Ask(Ask::Forget { .. }));
     assert_eq!(stage.phase(), Some(Phase::Waiting));
     stage.lose(&[2], 6);
-    assert_step!(stage.next(), Next::Wait(wait) if wait.why.contains("in 24 s"));
+    assert_step!(stage.next(), Action::Wait(reason, _) if reason.to_string().contains("in 24 s"));
 }
 
 #[test]
@@ -639,10 +642,10 @@ fn a_rollback_is_forced_only_while_most_old_hosts_are_live() {
     stage.step(flawed(), true);
     assert_eq!(stage.phase(), Some(Phase::Retracting));
     stage.lose(&[1, 3], 24);
-    assert_step!(stage.next(), Next::Wait(wait) if wait.why.contains("without a quorum"));
+    assert_step!(stage.next(), Action::Wait(reason, _) if reason.to_string().contains("without a quorum"));
     stage.lose(&[1], 24);
     let peer = stage.peer(&node(4));
-    assert_eq!(stage.next(), Next::Ask(Ask::Forget { via: vec![node(2), node(3)], peer }));
+    assert_eq!(stage.next(), Action::Ask(Ask::Forget { via: vec![node(2), node(3)], peer }));
 }
 
 #[test]
@@ -654,7 +657,7 @@ fn a_forced_removal_of_the_leader_asks_the_hosts_that_stay() {
         if !force {
             stage.compare();
         }
-        assert_step!(stage.next(), Next::Ask(Ask::RemoveMember { via: it, .. }) if it == via);
+        assert_step!(stage.next(), Action::Ask(Ask::RemoveMember { via: it, .. }) if it == via);
     }
 }
 
@@ -663,17 +666,17 @@ fn no_member_joins_while_a_late_request_may_allow_appends_again() {
     let mut stage = Stage::new(3).adding(4);
     let until = Some(stage.world.now + super::LATE_MAX);
     stage.memory.may_reopen_until = until;
-    assert_step!(stage.next(), Next::Wait(wait) if wait.until == until);
+    assert_step!(stage.next(), Action::Wait(_, at) if at == until);
     stage.outwait_late_requests(&nodes(&[]));
-    assert_step!(stage.next(), Next::Ask(Ask::AddMember { .. }));
+    assert_step!(stage.next(), Action::Ask(Ask::AddMember { .. }));
 }
 
 #[test]
 fn a_host_that_dies_during_the_verification_is_left_out_of_it() {
     let mut stage = Stage::moved_up_to(Phase::Verifying);
     stage.lose(&[1], 24);
-    assert_eq!(stage.well(), Next::Change(MoveChange::RepairedFrom { host: node(2) }));
-    assert_eq!(stage.well(), Next::Ask(Ask::Verify { from: vec![node(2), node(3)] }));
+    assert_eq!(stage.well(), Action::Change(MoveChange::RepairedFrom { host: node(2) }));
+    assert_eq!(stage.well(), Action::Ask(Ask::Verify { from: vec![node(2), node(3)] }));
 }
 
 #[test]
@@ -704,7 +707,7 @@ fn a_replica_that_cannot_be_primed_begins_again_at_once_and_without_a_failure() 
     (0..2).for_each(|_| stage.clean());
     let mv = stage.mv.clone().unwrap();
     assert_eq!((mv.failures, mv.attempts.len(), mv.transfer.skips_priming), (0, 0, true));
-    assert_eq!(stage.next(), Next::Begin);
+    assert_eq!(stage.next(), Action::Begin);
 }
 
 #[test]
@@ -713,7 +716,7 @@ fn a_new_replica_that_leads_before_it_is_verified_is_relieved() {
     for (i, leads) in [(1, false), (4, true)] {
         stage.world.hear_replicas(&node(i), &[stage.report(2, leads)]);
     }
-    assert_eq!(stage.well(), Next::Ask(Ask::Lead { on: node(1) }));
+    assert_eq!(stage.well(), Action::Ask(Ask::Lead { on: node(1) }));
 }
 
 /// The group has a master of version 2, and these are the records that such a one has left.
@@ -761,7 +764,7 @@ fn the_old_replica_stays_when_the_verified_one_dies() {
     let mut stage = Stage::moved_up_to(Phase::Leaving);
     let new = stage.mv.as_ref().unwrap().to.addr.clone();
     stage.outwait_late_requests(&[new].into());
-    assert_step!(stage.well(), Next::Change(MoveChange::Reject { .. }));
+    assert_step!(stage.well(), Action::Change(MoveChange::Reject { .. }));
     stage.well();
     assert_eq!(stage.hosts(), nodes(&[1, 2, 3]));
 }
@@ -818,7 +821,7 @@ fn a_report_from_the_time_of_a_reload_does_not_break_off_the_copy() {
     let mut stage = Stage::moved_up_to(Phase::Repairing);
     stage.hear();
     let (copy, to) = (stage.next(), stage.mv.as_ref().unwrap().to.addr.clone());
-    assert!(matches!(copy, Next::Ask(Ask::Copy { .. })));
+    assert!(matches!(copy, Action::Ask(Ask::Copy { .. })));
     for reports in [vec![], vec![stage.report(-1, false)]] {
         stage.pass(6);
         stage.hear_but(&BTreeSet::from([to.clone()]));
@@ -835,7 +838,7 @@ fn a_copy_that_stays_unavailable_is_given_up() {
         stage.hear_after(secs);
         let report = stage.report(-1, false);
         stage.world.hear_replicas(&to, &[report]);
-        assert_eq!(matches!(stage.next(), Next::Change(MoveChange::Reject { .. })), secs == 300);
+        assert_eq!(matches!(stage.next(), Action::Change(MoveChange::Reject { .. })), secs == 300);
     }
 }
 
@@ -844,7 +847,7 @@ fn a_new_replica_stays_while_half_of_the_old_hosts_are_down() {
     let mut stage = Stage::new(2).ask_for(Task::Add, Phase::Retracting, "", &node(3));
     stage.world.pass(600);
     stage.hear_but(&nodes(&[1]));
-    assert_step!(stage.next(), Next::Wait(wait) if wait.why.contains("without a quorum"));
+    assert_step!(stage.next(), Action::Wait(reason, _) if reason.to_string().contains("without a quorum"));
 }
 
 #[test]
@@ -854,7 +857,7 @@ fn a_forced_removal_asks_no_host_that_has_lost_its_replica() {
     stage.held = nodes(&[3]);
     stage.world.pass(600);
     stage.outwait_late_requests(&nodes(&[]));
-    assert_step!(stage.next(), Next::Ask(Ask::RemoveMember { via, .. }) if via == [node(3)]);
+    assert_step!(stage.next(), Action::Ask(Ask::RemoveMember { via, .. }) if via == [node(3)]);
 }
 
 #[test]
@@ -863,7 +866,7 @@ fn a_dead_host_is_forced_out_before_an_abandoned_target() {
     stage.mv.as_mut().unwrap().raft_force = true;
     (stage.members, stage.held) = (nodes(&[1, 2, 3]), nodes(&[1, 2, 3]));
     stage.outwait_late_requests(&nodes(&[2]));
-    assert_step!(stage.next(), Next::Ask(Ask::RemoveMember { force: true, .. }));
+    assert_step!(stage.next(), Action::Ask(Ask::RemoveMember { force: true, .. }));
 }
 
 #[test]
@@ -873,7 +876,7 @@ fn a_target_that_may_have_joined_is_not_forced_out_of_one_follower() {
     stage.memory.doubt();
     stage.pass(6);
     <DataPartition as Staged>::hear(&mut stage, &node(2), false);
-    assert_step!(stage.next(), Next::Change(MoveChange::Retract { doubtful: true, .. }));
+    assert_step!(stage.next(), Action::Change(MoveChange::Retract { doubtful: true, .. }));
 }
 
 #[test]
@@ -882,7 +885,7 @@ fn the_only_holder_is_not_forced_out() {
     stage.mv.as_mut().unwrap().raft_force = true;
     stage.held = nodes(&[1]);
     stage.outwait_late_requests(&nodes(&[1]));
-    assert_step!(stage.next(), Next::Change(MoveChange::Finish { ending: Ending::Failed, .. }));
+    assert_step!(stage.next(), Action::Change(MoveChange::Finish { ending: Ending::Failed, .. }));
 }
 
 #[test]
@@ -892,5 +895,5 @@ fn an_inherited_target_without_a_replica_is_given_up_at_its_first_report() {
     stage.members.insert(node(4));
     stage.save();
     stage.hear();
-    assert_step!(stage.next(), Next::Change(MoveChange::Reject { .. }));
+    assert_step!(stage.next(), Action::Change(MoveChange::Reject { .. }));
 }

@@ -1,8 +1,9 @@
 //! The removal gate, against the versions of a page that the replicas really have.
 
 use super::{hear, node, partition, racked};
+use crate::model::own::move_details::Proof;
 use crate::model::{Damage, DataPartition, Duty, Finding, FindingKind, Move, Task};
-use crate::moves::gate::{Basis, Forced, Proof, permit};
+use crate::moves::gate::{Basis, permit};
 use crate::world::World;
 use crate::world::choices::{Choices, all, for_all};
 
@@ -87,14 +88,14 @@ impl Request {
         if self.has_copy {
             (mv.task, mv.to.addr) = (Task::Relay, node(3));
         }
-        mv.extra.set_part(&Forced(self.is_forced));
-        mv.extra.set_part(&Proof {
+        mv.is_forced = self.is_forced;
+        mv.proof = Proof {
             is_made: !is(Comparison::None),
             objection: is(Comparison::Failed).then(String::new),
             heirs: [(node(3), i64::from(is(Comparison::Outdated)))].into(),
             absent: Vec::from_iter(is(Comparison::Partial).then(|| from.clone())),
             ..Proof::default()
-        });
+        };
         permit(&world.view(), dp, from, Basis::Move(&mv)).is_ok()
     }
 }

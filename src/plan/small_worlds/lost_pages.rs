@@ -1,9 +1,8 @@
 //! When the last right version of a page leaves with its replica, that page stays listed until it is overwritten.
 
 use super::node;
-use crate::compare::PAGE;
-use crate::corrupt::Corrupt;
-use crate::model::{Damage, Finding, FindingKind};
+use crate::limits::PAGE;
+use crate::model::{Corrupt, Damage, Finding, FindingKind};
 use crate::world::choices::for_all;
 
 #[test]

@@ -2,7 +2,8 @@
 
 use super::{node, partition, racked};
 use crate::ids::PartitionId;
-use crate::overdue::{Overdue, Restart};
+use crate::model::Overdue;
+use crate::model::own::overdue::Restart;
 use crate::world::choices::for_all;
 
 const HOSTS: [[usize; 2]; 2] = [[0, 1], [1, 2]];

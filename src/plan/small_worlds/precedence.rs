@@ -1,8 +1,9 @@
 //! The precedence of moves, against the manual's order and a plain queue.
 
 use super::node;
-use crate::model::{Duty, Move, PartitionKind, Phase};
-use crate::moves::precedence::{Displaced, RECOVER, Rank, SCRUB_REPAIR, yields};
+use crate::model::{Displaced, Duty, Move, PartitionKind, Phase};
+use crate::moves::precedence;
+use crate::moves::precedence::{RECOVER, Rank, SCRUB_REPAIR, yields};
 use crate::world::World;
 use crate::world::choices::for_all;
 
@@ -49,9 +50,9 @@ fn displaced_moves_keep_their_order_through_any_cancellations() {
         for number in 2..=6 {
             if choose.flag() {
                 queue.insert(0, first.number);
-                let displaced = Displaced::take(&mut dp, &first);
+                let displaced = precedence::displace(&mut dp, &first);
                 first = Move { number, ..Move::default() };
-                first.extra.set_part(&displaced);
+                first.displaced = Some(Box::new(displaced));
             } else {
                 let cancelled = choose.one(1..number);
                 let expected =

@@ -2,7 +2,6 @@
 
 use super::{node, partition, racked};
 use crate::model::{Autopilot, Move, Phase};
-use crate::moves::attempts::Paused;
 use crate::moves::precedence::is_stalled;
 use crate::world::choices::for_all;
 
@@ -28,7 +27,7 @@ fn a_move_that_is_paused_retries_or_lacks_replicas_holds_no_slot() {
                 Phase::Waiting => failures == 0 && (raft_force || up.ends_with(&[1, 2])),
                 _ => raft_force || up.len() >= 3,
             };
-            let holds_slot = !is_stalled(&world.state, &Paused::set(&mv, is_paused));
+            let holds_slot = !is_stalled(&world.state, &mv.with_pause(is_paused));
             assert_eq!(holds_slot, can_step && !is_paused, "up {up:?}: {mv:?}");
         });
     });

@@ -1,11 +1,11 @@
 //! A drain leaves clients a partition that they know and can write to, whenever the leader changes.
 
 use super::{node, partition, racked};
-use crate::autopilot::Kept;
+use crate::autopilot::Drains;
 use crate::limits::DATA_PARTITION_SIZE_DEFAULT;
 use crate::model::{Autopilot, DataPartition, Duty, Ending, Move, ReplicaDisk};
 use crate::moves::MoveChange;
-use crate::moves::queue::{self, Loads, Start};
+use crate::moves::queue::{self, Loads};
 use crate::placement::Selectors;
 use crate::wire::report::DataPartitionReport;
 use crate::world::choices::for_all;
@@ -83,7 +83,7 @@ fn a_restart_holds_up_only_the_move_of_the_last_partition_beside_it() {
     let mut record = Autopilot::default();
     let all = [0, 1].map(|at| partition(&start, &volume, at as u64 + 1, &[at]));
     all.iter().for_each(|it| start.put(it.clone()));
-    record.extra.edit(|it: &mut Kept| it.restart_prepared = Some(start.wall()));
+    record.healing.restart_prepared = Some(start.wall());
     start.put(record);
     for_all(|choose| {
         let (mut world, restarting) = (start.clone(), choose.one(1..=2));
@@ -119,15 +119,15 @@ fn a_queued_move_of_the_only_writable_partition_begins_only_as_a_repair_or_a_cha
         ]);
         let mv = Move { duty, from: node(0), partition: dp.partition_id, ..Move::default() };
         let (mut selectors, mut loads) = (Selectors::default(), Loads::of(&world.state));
-        let start = queue::start(&world.view(), &mut selectors, &mut loads, &dp, &mv, &mut || 0);
+        let cluster = world.view();
+        let taken = (&mut loads, &mut Drains::new(&cluster));
+        let start = queue::admit(&cluster, &mut selectors, taken, &dp, &mv, &mut || 0);
         match start {
-            Start::Change(change)
-                if is_only && matches!(duty, Some(Space | Placement | Balance)) =>
-            {
+            Ok(change) if is_only && matches!(duty, Some(Space | Placement | Balance)) => {
                 assert!(matches!(change, MoveChange::Finish { ending: Ending::Cancelled, .. }));
             }
-            start if is_only && duty.is_none() => assert!(matches!(start, Start::Wait(_))),
-            start => assert!(matches!(start, Start::Change(MoveChange::Begin { .. })), "{start:?}"),
+            start if is_only && duty.is_none() => assert!(start.is_err()),
+            start => assert!(matches!(start, Ok(MoveChange::Begin { .. })), "{start:?}"),
         }
     });
 }

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::go::Time;
+use crate::model::own::slow::{Device, Mark, Marks, Steering};
 use crate::model::{DataPartition, StorageClass, VolumeStatus};
-use crate::slow::{Device, Mark, Marks, Steering};
 use crate::world::*;
 
 const SSD: MediaType = MediaType::SSD;

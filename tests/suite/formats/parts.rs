@@ -4,9 +4,12 @@
 
 use super::{Records, copy, get, master_of_format_3, records};
 use crate::masters::Masters;
+use cfs_master::model::{
+    Autopilot, Damage, DataNode, Key, Leftover, MetaNode, Move, Record, Right, Scrub, Silence,
+    Volume,
+};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -54,6 +57,11 @@ impl Fixture {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(self.folder).join(name)
     }
 
+    fn backup(&self) -> String {
+        let packed = std::fs::File::open(self.file("records.backup.gz")).unwrap();
+        std::io::read_to_string(flate2::read::GzDecoder::new(packed)).unwrap()
+    }
+
     fn parts(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         self.parts.iter().flat_map(|(kind, names)| names.iter().map(move |name| (*kind, *name)))
     }
@@ -81,9 +89,7 @@ fn restore(lab: &Masters, backup: &Path, flags: &[&str]) -> Output {
 
 /// The backup, unpacked, with one part edited.
 fn edited(lab: &Masters, (kind, name): (&str, &str), edit: fn(&mut Value)) -> PathBuf {
-    let mut text = String::new();
-    let packed = std::fs::File::open(V1_0_0.file("records.backup.gz")).unwrap();
-    flate2::read::GzDecoder::new(packed).read_to_string(&mut text).unwrap();
+    let text = V1_0_0.backup();
     let line = text.lines().find(|it| it.starts_with(kind) && it.contains(&format!("{name:?}:")));
     let (_, old) = line.unwrap().split_once('\t').unwrap();
     let mut record: Value = serde_json::from_str(old).unwrap();
@@ -153,15 +159,60 @@ async fn a_master_starts_on_a_backup_with_every_part() {
 }
 
 #[test]
-fn check_names_every_unreadable_part() {
+fn every_part_is_written_as_it_was_read() {
+    for fixture in [E13CEFFE, V1_0_0] {
+        let text = fixture.backup();
+        let own =
+            text.lines().filter(|line| fixture.parts().any(|(kind, _)| line.starts_with(kind)));
+        for (key, value) in own.filter_map(|line| line.split_once('\t')) {
+            let place = Key::parse(key).unwrap();
+            let written = match place {
+                Key::Autopilot => rewritten::<Autopilot>(&place, value),
+                Key::Damage(_) => rewritten::<Damage>(&place, value),
+                Key::DataNode(..) => rewritten::<DataNode>(&place, value),
+                Key::Leftover(..) => rewritten::<Leftover>(&place, value),
+                Key::MetaNode(..) => rewritten::<MetaNode>(&place, value),
+                Key::Move(..) => rewritten::<Move>(&place, value),
+                Key::Quiet(..) => rewritten::<Silence>(&place, value),
+                Key::Right(..) => rewritten::<Right>(&place, value),
+                Key::Scrub => rewritten::<Scrub>(&place, value),
+                _ => rewritten::<Volume>(&place, value),
+            };
+            let read: Value = serde_json::from_str(value).unwrap();
+            for (_, name) in fixture.parts().filter(|(kind, _)| key.starts_with(kind)) {
+                assert!(covers(&written[name], &read[name]), "{name} of {read} is {written}");
+            }
+        }
+    }
+}
+
+fn rewritten<R: Record>(key: &Key, value: &str) -> Value {
+    serde_json::from_slice(&R::decode(key, value.as_bytes()).unwrap().encode()).unwrap()
+}
+
+/// They are equal, except for members that the older release did not have.
+fn covers(new: &Value, old: &Value) -> bool {
+    match (new, old) {
+        (Value::Array(new), Value::Array(old)) => {
+            new.len() == old.len() && new.iter().zip(old).all(|(new, old)| covers(new, old))
+        }
+        (Value::Object(_), Value::Object(old)) => {
+            old.iter().all(|(name, it)| covers(&new[name], it))
+        }
+        _ => new == old,
+    }
+}
+
+#[test]
+fn check_names_the_record_of_every_unreadable_part() {
     let (lab, _) = master_of_format_3(243);
-    for part @ (_, name) in V1_0_0.parts() {
+    for part @ (kind, name) in V1_0_0.parts() {
         let file = edited(&lab, part, |it| *it = json!("x"));
         let ended = daemon().arg("check").arg(file).output().unwrap();
         let said = String::from_utf8_lossy(&ended.stdout);
         assert_eq!(ended.status.code(), Some(1), "{name}: {ended:?}");
         assert!(
-            said.contains(&format!("part {name}: ")) && said.contains(" 1 unreadable"),
+            said.contains(&format!("unreadable: {kind}")) && said.contains(" 1 unreadable"),
             "{said}"
         );
     }
@@ -176,17 +227,5 @@ async fn no_master_starts_with_an_unreadable_part() {
     lab.start(1).unwrap();
     let exit = tokio::time::timeout(super::DONE_WITHIN, lab.running.get_mut(&1).unwrap().wait());
     assert!(!exit.await.unwrap().unwrap().success());
-    assert!(lab.printed(1).contains("part reading: invalid type"), "{}", lab.printed(1));
-}
-
-#[tokio::test]
-async fn an_unknown_member_survives_a_change_of_its_part() {
-    let (mut lab, store) = master_of_format_3(245);
-    let file = edited(&lab, ("~integrity", "reading"), |it| it["future"] = json!(1));
-    assert!(restore(&lab, &file, &[]).status.success());
-    lab.start(1).unwrap();
-    get(&lab, "/scrub/set?masterMiB=30&format=json").await;
-    lab.kill(1).await;
-    let reading = &records(&store).await["~integrity"]["reading"];
-    assert_eq!([&reading["master-mib"], &reading["future"]], [30, 1]);
+    assert!(lab.printed(1).contains("~integrity"), "{}", lab.printed(1));
 }

@@ -269,7 +269,8 @@ impl Rig {
     pub fn waits(&self) -> String {
         let (embedded, state) = (self.embedded(), self.state());
         let live = embedded.master().live();
-        let all = state.moves.values().map(|it| (it.partition.0, it.phase, live.reason_of(it)));
+        let all =
+            state.moves.values().map(|it| (it.partition.0, it.phase, live.moves.waits_for(it)));
         format!("{:?}", Vec::from_iter(all))
     }
 }

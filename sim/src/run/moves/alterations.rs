@@ -7,7 +7,7 @@ use crate::world::entropy::Stream;
 use cfs_master::model::{
     Autopilot, ClusterValue, DataNode, Duty, DutyMode, Hold, MetaNode, QuietKind, Silence, Volume,
 };
-use cfs_master::plan::autopilot::{Kept, Lowered, record_of};
+use cfs_master::plan::autopilot::record_of;
 use cfs_master::state::{State, Txn};
 use std::sync::Arc;
 
@@ -96,7 +96,7 @@ fn volume(scene: &Scene, state: &State, txn: &mut Txn, stream: &mut Stream) -> S
         .data_partitions_of_volume(volume.id)
         .all(|it| it.replica_num == volume.dp_replica_num);
     if is_even && volume.dp_replica_num > 1 && stream.chance(400) {
-        volume.extra.set_part(&Lowered(volume.dp_replica_num == 3));
+        volume.removes_replicas = volume.dp_replica_num == 3;
         volume.dp_replica_num = 5 - volume.dp_replica_num;
     } else if !volume.zone_name.contains("hdd") {
         (volume.zone_name, volume.cross_zone) = founding::zones_of_a_volume(scene);
@@ -135,7 +135,7 @@ fn autopilot(state: &State, txn: &mut Txn, stream: &mut Stream, wall: i64) -> St
             record.hold =
                 Some(Hold { until: wall + stream.range(10, 40) as i64, ..Hold::default() })
         }
-        6 => record.extra.edit(|it: &mut Kept| it.heals_pairs = stream.chance(500)),
+        6 => record.healing.heals_pairs = stream.chance(500),
         _ => {
             let addr =
                 one_of(&Vec::from_iter(record.outages.keys().cloned()), stream.next_u64()).cloned();

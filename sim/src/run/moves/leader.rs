@@ -13,7 +13,7 @@ use cfs_master::master::reported;
 use cfs_master::model::{Move, PartitionKey, PartitionKind};
 use cfs_master::plan::autopilot::{ROUND_INTERVAL, Senses};
 use cfs_master::plan::moves::leftover::Step;
-use cfs_master::plan::moves::{AfterAnswer, MoveChange, Next};
+use cfs_master::plan::moves::{Action, AfterAnswer, MoveChange};
 use cfs_master::plan::reports::{Change, Repeats, apply_data_heartbeat, apply_meta_heartbeat};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::BTreeSet;
@@ -141,11 +141,11 @@ async fn work(scene: &Scene, job: Job) -> Job {
 }
 
 async fn work_on_move(scene: &Scene, key: PartitionKey) {
-    while let Some((mv, next)) = scene.decide(|it| it.next(key)) {
+    while let Some((mv, next)) = scene.decide(|it| it.take_action(key)) {
         let went_on = match next {
-            Next::Wait(_) | Next::Begin => return,
-            Next::Change(change) => make(scene, &mv, &change),
-            Next::Ask(ask) => {
+            Action::Wait(..) | Action::Begin => return,
+            Action::Change(change) => make(scene, &mv, &change),
+            Action::Ask(ask) => {
                 let request = format!("{ask:?}");
                 scene.judge(scene.store().in_flight.asks(mv.number, &request, scene.world.now()));
                 let answer = scene.ask(&mv, &ask).await;
@@ -185,7 +185,6 @@ async fn work_on_leftover(scene: &Scene, key: &LeftoverKey) {
     let partition = (key.0, key.1);
     while let Some((left, step)) = scene.decide(|it| it.leftover(key)) {
         match step {
-            Step::Wait(_) => return,
             Step::End => {
                 scene.judge(scene.store().in_flight.cleared(partition, &key.2, scene.world.now()));
                 scene.note(format!(

@@ -96,7 +96,7 @@ impl Scene {
             }
             Ask::Copy { from } => self.copy(mv, &from[0]).await.into(),
             Ask::Verify { from } => self.verify(mv, &from[0]).await.into(),
-            Ask::Restore { .. } | Ask::Repair { .. } | Ask::EndRepair { .. } => {
+            Ask::Restore { .. } => {
                 unreachable!("no such move is requested")
             }
         }

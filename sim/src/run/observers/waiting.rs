@@ -13,7 +13,8 @@ pub fn stated(ground: &Ground<'_>, Leader { live, .. }: &Leader<'_>) -> Vec<Stat
     let (state, record, pilot) = (ground.state, record_of(ground.state), live.pilot());
     let pilot = pilot.lock();
     let status = pilot.status();
-    let moves = state.moves.iter().map(|(key, mv)| (Work::Move(*key), live.reason_of(mv).cloned()));
+    let moves =
+        state.moves.iter().map(|(key, mv)| (Work::Move(*key), live.moves.waits_for(mv).cloned()));
     let left = state
         .leftovers
         .keys()

@@ -3,7 +3,6 @@
 use super::cluster::Cluster;
 use crate::nodes::Kind;
 use cfs_master::env::Env;
-use cfs_master::plan::reading::Reading;
 use cfs_master::verifier::{Hashes, PORT_DEFAULT, Verifier};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -51,8 +50,10 @@ pub(super) async fn run(cluster: Cluster, env: Env, node: String) {
         return;
     }
     loop {
-        let key =
-            cluster.ready_leader().map(|it| Reading::of(&it.1).verifier_key).unwrap_or_default();
+        let key = cluster
+            .ready_leader()
+            .map(|it| it.1.scrubber().reading.verifier_key.clone())
+            .unwrap_or_default();
         let drawn = if stream.chance(750) { Mood::Honest } else { *stream.pick(&Mood::ALL) };
         let mood = cluster.verifier_mood().unwrap_or(drawn);
         let life = async {

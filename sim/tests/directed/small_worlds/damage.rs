@@ -6,7 +6,6 @@ use crate::support::led;
 use crate::support::partition::{OnPartition, on_single_master};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Finding, FindingKind};
-use cfs_master::plan::corrupt::Corrupt;
 use cfs_master::state::State;
 use cfs_sim::nodes::{Damage, Write};
 
@@ -67,7 +66,7 @@ fn rot_in_any_block_of_any_replicas_is_known_exactly_until_it_is_overwritten() {
             let differ = (1..3).contains(&rotten.len());
             let wanted = Vec::from_iter(differ.then(|| (*offset, named(hosts, rotten), true)));
             assert_eq!(found, wanted, "{rotten:?} at {offset}");
-            let is_listed = Corrupt::of(&state).0.contains_key(id);
+            let is_listed = state.scrubber().corrupt.0.contains_key(id);
             assert_eq!(is_listed, rotten.len() == 3, "{rotten:?} at {offset}");
             // The two pages of small files come first.
             assert!(fleet.write(it.env.wall().0, *id, hosts, Write::Overwrite, 2 + offset / PAGE));

@@ -8,7 +8,6 @@ use crate::api::params::Params;
 use crate::go::number::parse_int;
 use crate::limits::GIB;
 use crate::model::{ClassQuota, StorageClass, Volume, VolumeType};
-use crate::plan::autopilot::Lowered;
 use crate::plan::storage_class::{CLASS_NUMBERS, class_name, class_names};
 use crate::state::State;
 use crate::wire::reply::{ApiError, errors};
@@ -195,7 +194,7 @@ fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Resu
             ))
             .more("add data nodes first"));
         }
-        v.extra.set_part(&Lowered(!is_raised));
+        v.removes_replicas = !is_raised;
     }
     let wrong = if v.vol_type == VolumeType::HOT {
         count == 0 || (count < 3 && !v.follower_read)

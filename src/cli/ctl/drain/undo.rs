@@ -54,7 +54,7 @@ pub async fn node(ctl: &Ctl, details: &NodeDetails, yes: bool) -> Outcome {
     for request in requests {
         change.send(request).await?;
     }
-    // An older master cannot cancel the drain of a meta node that has no plan.
+    // The drain of a meta node goes on if its last moves have begun.
     let is_checked = details.node.kind == "meta" && !ctl.dry_run;
     if is_checked && find(ctl, source.node).await?.drain.is_some_and(|it| it.state.is_active()) {
         return Err(format!(

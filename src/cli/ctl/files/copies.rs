@@ -9,7 +9,6 @@ use cfs_master::features::status::views::PartitionRow;
 use cfs_master::ids::PartitionId;
 use cfs_master::nodes::read::{ReadError, Reader};
 use cfs_master::nodes::{CallError, NodeClient, Shared, write};
-use cfs_master::plan::compare;
 use cfs_master::wire::extent_keys::{Extents, Key};
 use cfs_master::wire::reply::printable;
 use futures::future::join_all;
@@ -18,7 +17,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-const PAGE: u64 = compare::PAGE as u64;
+const PAGE: u64 = cfs_master::limits::PAGE as u64;
 pub const PIECE_BYTES: u64 = 1 << 20;
 
 pub struct File {

@@ -36,7 +36,6 @@ const COMPARISONS_MAX: usize = 100;
 pub struct Ready {
     pub env: Env,
     pub config: Config,
-    pub config_text: String,
 }
 
 pub(super) async fn take_over(site: Site, overrides: Overrides) -> Result<Ready, String> {
@@ -75,7 +74,7 @@ pub(super) async fn take_over(site: Site, overrides: Overrides) -> Result<Ready,
     println!(
         "Starting the master. Its group forms once every Go master has been taken over. After a restart, run this same command."
     );
-    Ok(Ready { env, config: site.new, config_text: site.new_text })
+    Ok(Ready { env, config: site.new })
 }
 
 /// Finds every fault that can be found while the Go master can just continue. Returns what its leader serves.

@@ -5,7 +5,6 @@ use crate::model::{DataPartition, InternedList, Move, PartitionKind, Phase, Volu
 use crate::plan::capability;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
-use crate::plan::corrupt::Corrupt;
 use crate::plan::life::Life;
 use crate::plan::partition::{Findings, Found, Partition, leader, lives};
 use crate::plan::strays::{self, Stray};
@@ -54,7 +53,7 @@ fn damage(cluster: &Cluster<'_>, volume: Option<&Volume>) -> Vec<Mismatch> {
         id,
         what: format!("has replicas that differ: {}", describe(finding)),
     };
-    let corrupt = Corrupt::of(cluster.state);
+    let corrupt = &cluster.state.scrubber().corrupt;
     let corrupt = corrupt.iter().filter(|(id, _)| is_asked(id)).map(|(id, it)| Mismatch {
         kind: PartitionKind::Data,
         id,

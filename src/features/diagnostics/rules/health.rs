@@ -16,9 +16,7 @@ mod volumes;
 pub(crate) use advice::Subject;
 use cases::{Cases, Name};
 pub use services::Outages;
-pub(crate) use {
-    cases::Symptom, masters::master_disks, masters::not_joined, mutes::Muted, volumes::old_clients,
-};
+pub(crate) use {cases::Symptom, masters::master_disks, masters::not_joined, volumes::old_clients};
 
 use crate::ids::VolumeId;
 use crate::model::PartitionKey;

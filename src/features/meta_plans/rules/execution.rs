@@ -3,7 +3,6 @@
 //! The plan's record says which replica is moving, and the move's own record how far it is: the
 //! next leader continues there. v3.5.3 skips partitions that were begun.
 
-pub use super::released::leaver;
 pub use crate::model::balance::DONE_KEPT_SECS;
 
 use super::{ends, kind, not_enough, other_destinations, replica_after, status};

@@ -3,8 +3,9 @@
 //! Method: plans on random clusters, run while moves take long and leaders change.
 
 use super::execution::{self, Memory, PlanView, Step};
-use super::{Draft, emptied, empty, kind, relieve, status};
-use crate::ids::{NodeSetId, PartitionId, Term, VolumeId};
+use super::{Draft, relieve, status};
+use crate::features::meta_plans::run::drain_plan;
+use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::limits::GIB;
 use crate::model::{
     BalancePlan, MediaType, MetaNode, MetaPartition, Move, PartitionBalance, PartitionKind,
@@ -113,9 +114,13 @@ impl Stage {
         relieve(&self.world.view())
     }
 
+    /// The plan of a drain.
     fn empty(&mut self, addr: &str) -> Draft {
         self.hear();
-        empty(&self.world.view(), addr)
+        match drain_plan(&self.world.view(), addr) {
+            Ok(plan) => Draft { plan, refused: None },
+            Err(why) => Draft { refused: Some(why), ..Draft::default() },
+        }
     }
 
     fn node(&self, addr: &str) -> &MetaNode {
@@ -169,16 +174,12 @@ fn a_plan_says_how_much_of_it_there_is_room_for() {
     let mut stage = one_full_node();
     stage.used.extend([(1, 55), (2, 55), (4, 15)].map(|(n, gib)| (meta_addr(1, n), gib)));
     let draft = stage.empty(&meta_addr(1, 3));
-    assert_eq!(draft.plan.msg, "require to migrate (3) mp, only create (1) plan");
-    assert_eq!((draft.plan.plan.len(), draft.plan.total, draft.refused), (1, 1, None));
-    assert_eq!(emptied(&draft.plan), Some(meta_addr(1, 3).as_str()));
+    let placed = draft.plan.plan.iter().filter(|entry| entry.msg.is_empty());
+    assert_eq!((placed.count(), draft.plan.total, &draft.refused), (1, 3, &None));
+    assert_eq!(draft.plan.drained_node(), Some(meta_addr(1, 3).as_str()));
     stage.used.insert(meta_addr(1, 4), 40);
     let draft = stage.empty(&meta_addr(1, 3));
     assert_eq!(draft.refused, Some(ApiError::internal("not enough resource")));
-    assert_eq!(
-        (draft.plan.msg.as_str(), draft.plan.total),
-        ("require to migrate (3) mp, but not create plan", 0)
-    );
 }
 
 #[test]
@@ -344,7 +345,8 @@ fn check(stage: &Stage, draft: &Draft, emptied: Option<&str>) {
     assert_eq!(plan.total, plan.plan.len() as i64);
     let mut takes: BTreeMap<&str, u64> = BTreeMap::new();
     let mut loses: BTreeMap<&str, (usize, u64)> = BTreeMap::new();
-    for entry in plan.plan.iter() {
+    let is_placed = |entry: &&PartitionBalance| entry.msg.is_empty();
+    for entry in plan.plan.iter().filter(is_placed) {
         check_entry(stage, entry, emptied.is_some());
         let size = entry.over_load.iter().map(|replica| replica.src_mem_size).max().unwrap_or(0);
         for mv in entry.moves.iter() {
@@ -360,7 +362,7 @@ fn check(stage: &Stage, draft: &Draft, emptied: Option<&str>) {
         let is_target = stage.used[*addr] <= if emptied.is_some() { 47 } else { 20 };
         assert!(!loses.contains_key(addr) || is_target, "{addr} takes and loses");
     }
-    if !plan.msg.is_empty() {
+    if !plan.msg.is_empty() || !plan.plan.iter().all(|entry| is_placed(&entry)) {
         return;
     }
     let full: Vec<&String> = match emptied {
@@ -581,8 +583,7 @@ fn a_plan_that_was_stopped_goes_on_where_it_was() {
     stage.inodes =
         BTreeMap::from([(PartitionId(1), 30), (PartitionId(2), 20), (PartitionId(3), 10)]);
     stage.used.insert(meta_addr(1, 3), 49);
-    let mut plan = stage.empty(&meta_addr(1, 3)).plan;
-    plan.kind = kind::OFFLINE.into();
+    let plan = stage.empty(&meta_addr(1, 3)).plan;
     let wanted = plan.plan.len();
     let mut run = Run::of(stage, plan);
     run.go();
@@ -671,7 +672,7 @@ fn a_stored_plan_takes_no_replica_out_of_its_volumes_zone() {
 #[test]
 fn a_writable_node_takes_no_replica_while_a_plan_drains_it() {
     let (mut stage, addr) = (one_full_node(), meta_addr(1, 1));
-    let plan = BalancePlan { kind: kind::OFFLINE.into(), ..stage.empty(&addr).plan };
+    let plan = stage.empty(&addr).plan;
     for (plan, takes) in [(execution::run(&plan), false), (execution::stop(&plan), true)] {
         stage.world.put(plan);
         let cluster = stage.world.view();
@@ -704,31 +705,6 @@ fn a_replica_that_another_node_took_has_arrived_too() {
     let plan = run.finish();
     assert_eq!((plan.status.as_str(), plan.done_count), ("done", 1));
     assert!(first_move(&plan).msg.starts_with("the replica was moved to a node other than"));
-}
-
-#[test]
-fn an_emptied_node_goes_when_all_of_its_plan_is_done() {
-    let mut stage = one_full_node();
-    stage.inodes =
-        BTreeMap::from([(PartitionId(1), 30), (PartitionId(2), 20), (PartitionId(3), 10)]);
-    stage.used.insert(meta_addr(1, 3), 10);
-    let plan = BalancePlan { kind: kind::OFFLINE.into(), ..stage.empty(&meta_addr(1, 3)).plan };
-    assert_eq!(plan.total, 3);
-    let mut run = Run::of(stage, plan);
-    let plan = run.finish();
-    assert_eq!(plan.done_count, 3);
-    let leaver = execution::leaver(&plan, "test", 7, Term(2)).expect("it goes");
-    assert_eq!((leaver.addr, leaver.asked), (meta_addr(1, 3), 7));
-    assert_eq!(
-        execution::leaver(
-            &BalancePlan { kind: kind::MANUAL.into(), ..plan.clone() },
-            "test",
-            7,
-            Term(2)
-        ),
-        None
-    );
-    assert_eq!(execution::leaver(&BalancePlan { done_count: 2, ..plan }, "test", 7, Term(2)), None);
 }
 
 proptest! {

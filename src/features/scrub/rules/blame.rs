@@ -93,8 +93,9 @@ mod small_worlds;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{self, Ending, GroupVersion, Move, PastMove};
-    use crate::plan::overdue::{Overdue, Restart};
+    use crate::model;
+    use crate::model::own::overdue::Restart;
+    use crate::model::{Ending, GroupVersion, Move, Overdue, PastMove};
     use crate::plan::world::{World, data_addr};
     use crate::wire::peer::Peer;
 

@@ -2,10 +2,10 @@
 
 use crate::ids::PartitionId;
 use crate::limits::NODE_TIMEOUT;
-use crate::model::record::Extension;
+use crate::model::own::overdue::Restart;
+use crate::model::{Overdue, Starts};
 use crate::plan::cluster::Cluster;
-use crate::plan::overdue::{Overdue, Restart, SAFE_AFTER_SECS};
-use serde::{Deserialize, Serialize};
+use crate::plan::overdue::SAFE_AFTER_SECS;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -15,37 +15,17 @@ const TOGETHER: Duration = Duration::from_secs(90);
 /// The masters may lose power too, so they store this often which nodes were still up.
 const CHECKED_EVERY_SECS: u64 = 600;
 
-/// Part of the scrubber's record.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub(crate) struct Starts {
-    /// When the process of each data node started, by its own clock. 0: it has not reported yet.
-    times: BTreeMap<String, i64>,
-    /// The nodes that have restarted within [`TOGETHER`], and those that were down meanwhile.
-    recent: BTreeSet<String>,
-    down: BTreeSet<String>,
-    /// When the processes in `times` last ran for certain, unix seconds; earlier for those in `silent`.
-    checked: Option<i64>,
-    silent: BTreeMap<String, Option<i64>>,
+fn last_up_of(known: &Starts, addr: &str) -> Option<i64> {
+    known.silent.get(addr).copied().unwrap_or(known.checked)
 }
 
-impl Extension for Starts {
-    const NAME: &'static str = "starts";
-}
-
-impl Starts {
-    fn last_up(&self, addr: &str) -> Option<i64> {
-        self.silent.get(addr).copied().unwrap_or(self.checked)
-    }
-
-    fn check(&mut self, down: &BTreeSet<String>, wall_secs: i64) {
-        self.silent.retain(|addr, _| down.contains(addr));
-        if self.checked.is_none_or(|at| at.abs_diff(wall_secs) >= CHECKED_EVERY_SECS)
-            && !self.times.is_empty()
-        {
-            self.silent = down.iter().map(|addr| (addr.clone(), self.last_up(addr))).collect();
-            self.checked = Some(wall_secs);
-        }
+fn check(known: &mut Starts, down: &BTreeSet<String>, wall_secs: i64) {
+    known.silent.retain(|addr, _| down.contains(addr));
+    if known.checked.is_none_or(|at| at.abs_diff(wall_secs) >= CHECKED_EVERY_SECS)
+        && !known.times.is_empty()
+    {
+        known.silent = down.iter().map(|addr| (addr.clone(), last_up_of(known, addr))).collect();
+        known.checked = Some(wall_secs);
     }
 }
 
@@ -96,7 +76,7 @@ impl Watch {
                 let before = starts.times.insert(addr.clone(), report.start_time);
                 if before.is_some_and(|it| it != 0) && holds(addr) {
                     has_restart = true;
-                    last_up = last_up.min(starts.last_up(addr)).min(Some(report.start_time));
+                    last_up = last_up.min(last_up_of(starts, addr)).min(Some(report.start_time));
                     starts.recent.insert(addr.clone());
                     self.noticed.insert(addr.clone(), now);
                 }
@@ -108,7 +88,7 @@ impl Watch {
         };
         overdue.retain_away(|addr| holds(addr) && !has_reported(addr));
         let unreported = addrs().filter(|it| holds(it) && !has_reported(it)).cloned().collect();
-        starts.check(&unreported, cluster.wall_secs);
+        check(starts, &unreported, cluster.wall_secs);
         if starts.recent.is_empty() {
             return starts.down.clear();
         }

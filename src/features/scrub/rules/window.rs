@@ -1,10 +1,8 @@
 //! The data partitions that a run has begun, and those of them that it reads at the same time.
 
 use crate::ids::PartitionId;
-use crate::model::record::Extension;
-use crate::model::{DataPartition, Scrub, ScrubRun};
+use crate::model::{DataPartition, Scrub, ScrubRun, Window};
 use crate::state::State;
-use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,22 +16,6 @@ pub const BY_MASTERS_MAX: usize = 4;
 /// those of owed scrubs through verifiers, which are ten times as fast, are larger.
 pub const STEP_BYTES: u64 = 256 << 20;
 pub const OWED_STEP_BYTES: u64 = 2 << 30;
-
-/// Part of the scrubber's record: by the number of a run under way.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Windows(pub BTreeMap<u64, Window>);
-
-impl Extension for Windows {
-    const NAME: &'static str = "windows";
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Window {
-    /// In order, each with the extent at which it goes on.
-    open: Vec<(PartitionId, u64)>,
-    /// All other partitions below this one are done.
-    end: PartitionId,
-}
 
 fn disks(dp: &DataPartition) -> impl Iterator<Item = (&String, Option<&str>)> {
     dp.hosts.iter().map(|host| (host, dp.disk_on(host)))
@@ -77,52 +59,27 @@ pub fn lanes<T: Copy>(
     open.iter().copied().filter(is_free).collect()
 }
 
-impl Window {
-    /// A leader of an earlier release advances the run without its window.
-    pub fn of(scrub: &Scrub, run: &ScrubRun) -> Self {
-        let stored = scrub.extra.part::<Windows>().0.remove(&run.number);
-        stored.filter(|it| it.position() == run.next).unwrap_or_else(|| match run.next {
-            (end, 0) => Self { open: Vec::new(), end },
-            (id, _) => Self { open: vec![run.next], end: PartitionId(id.0 + 1) },
-        })
-    }
+/// Where a run resumes. One that has no stored window yet begins at its own position.
+pub fn of(scrub: &Scrub, run: &ScrubRun) -> Window {
+    let stored = scrub.windows.get(&run.number).cloned();
+    stored.filter(|it| it.position() == run.next).unwrap_or_else(|| match run.next {
+        (end, 0) => Window { open: Vec::new(), end },
+        (id, _) => Window { open: vec![run.next], end: PartitionId(id.0 + 1) },
+    })
+}
 
-    /// Everything before it is done.
-    pub fn position(&self) -> (PartitionId, u64) {
-        self.open.first().copied().unwrap_or((self.end, 0))
-    }
-
-    /// Begins further partitions of the run, up to `width`.
-    pub fn fill(&mut self, state: &State, run: &ScrubRun, width: usize) {
-        self.open.retain(|it| run.partition.is_some() || state.data_partitions.contains_key(&it.0));
-        while self.open.len() < width {
-            let next = match (run.partition, run.volume) {
-                (Some(id), _) => Some(id).filter(|id| *id >= self.end),
-                (_, Some(volume)) => state.data_partition_from(volume, self.end),
-                _ => state.data_partitions.range(self.end..).next().map(|(id, _)| *id),
-            };
-            let Some(id) = next else { break };
-            self.open.push((id, 0));
-            self.end = PartitionId(id.0 + 1);
-        }
-    }
-
-    /// What is read now: one partition of each disk, and only one that masters read.
-    pub fn lanes(
-        &self,
-        state: &State,
-        has_verifiers: impl Fn(&DataPartition) -> bool,
-    ) -> Vec<(PartitionId, u64)> {
-        lanes(state, &self.open, 1, has_verifiers)
-    }
-
-    /// `None`: the partition is done, or skipped.
-    pub fn advance(&mut self, id: PartitionId, extent: Option<u64>) {
-        match (self.open.binary_search_by_key(&id, |it| it.0), extent) {
-            (Ok(at), Some(extent)) => self.open[at].1 = extent,
-            (Ok(at), None) => drop(self.open.remove(at)),
-            (Err(_), _) => {}
-        }
+/// Begins further partitions of the run, up to `width`.
+pub fn fill(window: &mut Window, state: &State, run: &ScrubRun, width: usize) {
+    window.open.retain(|it| run.partition.is_some() || state.data_partitions.contains_key(&it.0));
+    while window.open.len() < width {
+        let next = match (run.partition, run.volume) {
+            (Some(id), _) => Some(id).filter(|id| *id >= window.end),
+            (_, Some(volume)) => state.data_partition_from(volume, window.end),
+            _ => state.data_partitions.range(window.end..).next().map(|(id, _)| *id),
+        };
+        let Some(id) = next else { break };
+        window.open.push((id, 0));
+        window.end = PartitionId(id.0 + 1);
     }
 }
 
@@ -141,8 +98,8 @@ mod tests {
         let mut window = Window::default();
         work::take();
         for id in (2..=200).step_by(2).map(PartitionId) {
-            window.fill(&world.state, &run, 1);
-            assert_eq!(window.lanes(&world.state, |_| false), [(id, 0)]);
+            fill(&mut window, &world.state, &run, 1);
+            assert_eq!(lanes(&world.state, &window.open, 1, |_| false), [(id, 0)]);
             window.advance(id, None);
         }
         assert!(work::take().0 <= 100);
@@ -152,8 +109,8 @@ mod tests {
     fn a_stored_window_holds_unless_an_earlier_release_has_advanced_the_run() {
         let [a, b, end] = [3, 7, 8].map(PartitionId);
         let (window, mut scrub) = (Window { open: vec![(a, 5), (b, 9)], end }, Scrub::default());
-        scrub.extra.set_part(&Windows([(0, window.clone())].into()));
-        let at = |next| Window::of(&scrub, &ScrubRun { next, ..ScrubRun::default() });
+        scrub.windows = [(0, window.clone())].into();
+        let at = |next| of(&scrub, &ScrubRun { next, ..ScrubRun::default() });
         assert_eq!(at((a, 5)), window);
         assert_eq!(at((a, 6)), Window { open: vec![(a, 6)], end: PartitionId(4) });
         assert_eq!(at((b, 0)), Window { open: Vec::new(), end: b });

@@ -1,6 +1,6 @@
 //! Acts on findings that blame a replica.
 
-use super::findings::{is_proven, record};
+use super::findings::record;
 use crate::ids::{PartitionId, Term};
 use crate::marks::Branch;
 use crate::master::Master;
@@ -25,7 +25,7 @@ pub async fn act(master: &Master, term: Term) {
         else {
             continue;
         };
-        if !is_proven(damage) {
+        if !damage.is_proven {
             let _ = record(master, dp, &[], |_| false, false).await;
             continue;
         }

@@ -6,15 +6,14 @@ use super::examine::Examiner;
 use crate::features::scrub::rules::FINDINGS_MAX;
 use crate::features::scrub::rules::lists::Listed;
 use crate::ids::PartitionId;
+use crate::limits::PAGE;
 use crate::master::Master;
 use crate::master::compare::{Use, crc_of};
-use crate::model::{PartitionKind, Volume};
+use crate::model::own::corrupt::Sign;
+use crate::model::{Corrupt, Corruption, PartitionKind, Volume};
 use crate::mutants::mutant;
 use crate::nodes::read::Reader;
-use crate::plan::compare::PAGE;
 use crate::plan::copies::unverified;
-use crate::plan::corrupt::{Corrupt, Corruption, Sign};
-use crate::plan::overdue::Overdue;
 use crate::plan::partition::live_hosts;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
@@ -37,7 +36,7 @@ fn crcs(listed: &Listed, hosts: impl Fn(&String) -> bool) -> BTreeMap<String, u3
 
 async fn edit(master: &Master, edit: &(dyn Fn(&mut Corrupt) + Sync)) -> Result<(), ApiError> {
     change(master, "scrub", |_, scrub| {
-        scrub.extra.edit(edit);
+        edit(&mut scrub.corrupt);
         Ok(())
     })
     .await
@@ -60,7 +59,7 @@ pub(super) async fn check_crcs(
     {
         return Ok(());
     }
-    let known = Corrupt::of(&state).0.remove(&id.0).unwrap_or_default();
+    let known = state.scrubber().corrupt.0.get(&id.0).cloned().unwrap_or_default();
     let origins = examiner.origins();
     let mut found = Vec::new();
     for (listed, read) in std::mem::take(&mut examiner.equal) {
@@ -80,7 +79,7 @@ pub(super) async fn check_crcs(
         {
             // The CRC may be the wrong one: an overwrite can overtake a node that computes it, and a power loss can undo it.
             let certain = stored.len() > 1
-                && Overdue::of(&state).joint_restarts(&examiner.dp).next().is_none();
+                && state.scrubber().overdue.joint_restarts(&examiner.dp).next().is_none();
             let since = master.env.wall().secs();
             found.push(Corruption {
                 extent: first.id,
@@ -110,7 +109,7 @@ pub(super) async fn check_crcs(
 
 /// Checks one partition whose time has come.
 pub(super) async fn check_due(master: &Master) {
-    let (known, now) = (Corrupt::of(&master.state()), master.env.now().0);
+    let (known, now) = (master.state().scrubber().corrupt.clone(), master.env.now().0);
     let id = {
         let Memory { suspects, checked } = &mut master.live().features.scrubber.corrupt;
         checked.retain(|id, _| known.0.contains_key(id) || suspects.0.contains_key(id));
@@ -157,7 +156,7 @@ pub(super) async fn check(master: &Master, id: PartitionId) -> Result<(), ApiErr
             master.live().features.scrubber.corrupt.suspects.replace(id, &suspect, None);
         }
     }
-    for old in Corrupt::of(&moment.state).0.remove(&id.0).unwrap_or_default() {
+    for old in moment.state.scrubber().corrupt.0.get(&id.0).cloned().unwrap_or_default() {
         let sign = match lists.get(&old.extent) {
             Some(listed) => sign_now(&examiner, listed, &old).await?,
             None if examiner.has_listed_all() && hosts.len() == dp.hosts.len() => None,

@@ -8,15 +8,14 @@ mod judge;
 
 use crate::features::scrub::rules::lists::{Listed, by_extent};
 use crate::ids::PartitionId;
+use crate::limits::PAGE;
 use crate::master::Master;
 use crate::master::compare::{Difference, Holes, Span, Use, Vanished, compare};
 use crate::master::moves::extents::Listing;
 use crate::master::moves::replica_meta::changes_members;
 use crate::master::replica::Replicas;
 use crate::model::{DataPartition, Finding, FindingKind};
-use crate::plan::compare::PAGE;
 use crate::plan::origins::{File, Files, Origins};
-use crate::plan::overdue::Overdue;
 use crate::plan::partition::host_down;
 use crate::wire::reply::{ApiError, errors};
 use crate::wire::request::Extent;
@@ -153,7 +152,7 @@ impl<'a> Examiner<'a> {
 
     pub fn origins(&self) -> Origins {
         let state = self.replicas.master.state();
-        Origins::of(&state, &Overdue::of(&state), &self.dp)
+        Origins::of(&state, &state.scrubber().overdue, &self.dp)
     }
 
     /// As the hosts have listed them last.

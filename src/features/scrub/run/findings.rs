@@ -3,7 +3,6 @@
 pub use super::condemned::act;
 use super::examine::{Absence, Examiner, is_same_page, lacking};
 use crate::features::scrub::rules::FINDINGS_MAX;
-use crate::features::scrub::rules::unlisted::Unlisted;
 use crate::ids::PartitionId;
 use crate::limits;
 use crate::marks::Branch;
@@ -11,12 +10,10 @@ use crate::master::Master;
 use crate::master::moves::repairing::protect_hidden;
 use crate::master::moves::replica_meta::changes_members;
 use crate::master::replica::Replicas;
-use crate::model::record::Extension;
-use crate::model::{Damage, DataPartition, Finding, FindingKind, Key};
+use crate::model::{Damage, DataPartition, Finding, FindingKind, Key, Unlisted};
 use crate::mutants::mutant;
-use crate::plan::fence::{self, Fence};
+use crate::plan::fence;
 use crate::wire::reply::ApiError;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -26,19 +23,6 @@ const CONFIRM_EVERY: Duration = Duration::from_secs(60);
 const ABSENCES_END_WITHIN: Duration = Duration::from_secs(3_600);
 /// Partitions with absences that a leader keeps in mind.
 const SUSPECTS_MAX: usize = 4_096;
-
-/// Marks a [`Damage`] whose certain findings have a proof. Release 857264c condemned by votes and
-/// absences without one.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Proven(bool);
-
-impl Extension for Proven {
-    const NAME: &'static str = "proven";
-}
-
-pub(super) fn is_proven(damage: &Damage) -> bool {
-    damage.extra.part::<Proven>().0
-}
 
 /// The hosts and stored CRCs by which each uncertain finding of a partition was last judged.
 pub(crate) type Judged = BTreeMap<u64, Vec<(String, u32)>>;
@@ -108,11 +92,11 @@ async fn store(
         let before = txn.read::<Damage>(&key);
         let new = || Damage { partition: id, since: wall, ..Damage::default() };
         let mut damage = before.as_deref().cloned().unwrap_or_else(new);
-        let was_proven = is_proven(&damage);
+        let was_proven = damage.is_proven;
         damage.findings.iter_mut().for_each(|it| it.certain &= was_proven);
-        damage.extra.set_part(&Proven(true));
+        damage.is_proven = true;
         if needs_fence {
-            Fence::turn_on(&mut damage.extra);
+            damage.fence.is_on = true;
         }
         // A proof is not undone by a later look that has less evidence.
         let is_replaced = |old: &Finding| {
@@ -121,7 +105,7 @@ async fn store(
                     || (is_same_page(it, old) && (it.certain || !old.certain))
             })
         };
-        let mut unlisted: Unlisted = damage.extra.part();
+        let mut unlisted = damage.unlisted.clone();
         if let By::Confirmation { unlisted_read } = by {
             unlisted.forget(unlisted_read);
         }
@@ -135,7 +119,7 @@ async fn store(
         }
         limit(&mut damage.findings).iter().for_each(|it| unlisted.add(it));
         if !mutant!("findings without room are forgotten") {
-            damage.extra.set_part(&unlisted);
+            damage.unlisted = unlisted;
         }
         let is_wanted =
             |host: &&String| damage.condemns(host) && (repair || damage.repairs.contains(host));
@@ -281,7 +265,8 @@ async fn confirm(
             }
         }
     }
-    let unlisted: Unlisted = state.damage.get(&id).map(|it| it.extra.part()).unwrap_or_default();
+    let unlisted: Unlisted =
+        state.damage.get(&id).map(|it| it.unlisted.clone()).unwrap_or_default();
     let behind = ended.iter().filter(|_| examiner.has_listed_all());
     let unlisted_read =
         &Vec::from_iter(behind.flat_map(|it| unlisted.behind(it)).take(FINDINGS_MAX));

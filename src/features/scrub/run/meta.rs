@@ -7,11 +7,11 @@ use crate::master::Master;
 use crate::master::compare::{Charges, Use};
 use crate::master::divergence::{compare, store};
 use crate::master::loading::load_meta_replica;
-use crate::model::{Divergence, MetaPartition, PartitionKind, ScrubRun};
+use crate::model::{Divergence, MetaPartition, MetaScrubs, PartitionKind, ScrubRun};
 use crate::nodes::meta_dump::{DUMPS, Item, REPLICATED, Replica, Row};
 use crate::plan::capability::COMMIT_INDEX;
-use crate::plan::meta_scrub::{MetaScrubs, are_level, counts_differ, difference, next_partition};
-use crate::plan::reading::Reading;
+use crate::plan::meta_scrub;
+use crate::plan::meta_scrub::{are_level, counts_differ, difference, next_partition};
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
 use futures::future::try_join_all;
 use serde_json::Value;
@@ -35,7 +35,7 @@ type Outcome = Result<Option<Divergence>, String>;
 
 /// Compares the next partition of a run. False: none is left.
 pub(super) async fn step(master: &Master, run: &ScrubRun, all: &mut MetaScrubs) -> bool {
-    let known = all.findings(&master.state(), None);
+    let known = meta_scrub::findings(&master.state(), all, None);
     let progress = all.runs.entry(run.number).or_default();
     let next = next_partition(&master.state(), run, progress.next);
     let Some(mp) = next.filter(|_| master.mirror.get().is_none()) else { return false };
@@ -46,7 +46,7 @@ pub(super) async fn step(master: &Master, run: &ScrubRun, all: &mut MetaScrubs) 
         Ok(found) => {
             progress.compared += 1;
             let text = found.as_ref().map(|it| it.text.clone());
-            all.note(&master.state(), id, text, master.env.wall().secs());
+            meta_scrub::note(all, &master.state(), id, text, master.env.wall().secs());
             let recorded = match found {
                 Some(it) if !it.has_equal_counts => compare(master, id, None).await.map(drop),
                 found => store(master, &mp, found).await.map(drop),
@@ -74,7 +74,7 @@ impl Examiner<'_> {
     async fn compare(self, run: &ScrubRun, has_finding: bool) -> Outcome {
         let (env, partition) = (&self.master.env, self.mp.partition_id);
         let (counts, port) =
-            (self.counts().await, Reading::of(&self.master.state()).meta_http_port);
+            (self.counts().await, self.master.state().scrubber().reading.meta_http_port);
         let machines =
             BTreeSet::from_iter(self.mp.hosts.iter().map(|it| it.rsplit_once(':').map(|it| it.0)));
         let is_cheap = run.scheduled && !run.deep && !has_finding;

@@ -14,15 +14,14 @@ mod used;
 pub(super) mod verifiers;
 
 use super::rules::restarts::Watch;
-use super::rules::window::{WIDTH, Window, Windows};
+use super::rules::window::WIDTH;
 use super::rules::{self, Order};
+use crate::features::scrub::rules::window;
 use crate::ids::{PartitionId, VolumeId};
 use crate::master::version::require_verification;
 use crate::master::{Master, probes};
-use crate::model::{Key, Scrub, ScrubRun};
-use crate::plan::meta_scrub::MetaScrubs;
-use crate::plan::overdue::{Due, Overdue};
-use crate::plan::reading::Reading;
+use crate::model::own::overdue::Due;
+use crate::model::{Key, Overdue, Scrub, ScrubRun};
 use crate::state::Txn;
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
@@ -116,7 +115,7 @@ pub(crate) async fn once(
 ) -> Result<(), ApiError> {
     let started = change(master, "inspect", |state, scrub| {
         (scrub.settings.scrub_mib, scrub.settings.interval_hours) = (mib, 0);
-        scrub.extra.edit(|it: &mut Reading| it.master_mib = mib);
+        scrub.reading.master_mib = mib;
         rules::start(
             state,
             scrub,
@@ -134,21 +133,24 @@ pub(crate) async fn once(
 
 async fn work_on(master: &Master, mut run: ScrubRun) {
     let scrub = master.state().scrub.clone().unwrap_or_default();
-    let (mut window, mut meta) = (Window::of(&scrub, &run), scrub.extra.part::<MetaScrubs>());
-    let is_wide =
-        run.deep && run.partition.is_none() && scrub.extra.part::<Reading>().verifier_port != 0;
+    let mut window = window::of(&scrub, &run);
+    let mut meta = scrub.meta.clone();
+    let is_wide = run.deep && run.partition.is_none() && scrub.reading.verifier_port != 0;
     let (depth, repair) = (if run.deep { Depth::Bytes } else { Depth::Crcs }, run.repair);
     let read = |from: (PartitionId, u64)| async move {
         let mut effort = Effort::default();
         (from, step(master, from, depth, repair, &mut effort).await, effort)
     };
-    let wide_mib = if is_wide { scrub.extra.part::<Reading>().scrub_disk_mib } else { 0 };
+    let wide_mib = if is_wide { scrub.reading.scrub_disk_mib } else { 0 };
     master.comparisons.wide_mib.store(wide_mib, Ordering::Relaxed);
-    let (owed, mut paid) = (scrub.extra.part::<Overdue>(), RangeSet::new());
+    let owed = &scrub.overdue;
+    let mut paid = RangeSet::new();
     let (until, mut skipped) = (master.env.now() + TURN, Vec::new());
     while run.ended.is_none() && master.env.now() < until {
-        window.fill(&master.state(), &run, if is_wide { WIDTH } else { 1 });
-        let lanes = window.lanes(&master.state(), |dp| master.has_verifiers(dp.hosts.iter()));
+        window::fill(&mut window, &master.state(), &run, if is_wide { WIDTH } else { 1 });
+        let lanes = window::lanes(&master.state(), &window.open, 1, |dp| {
+            master.has_verifiers(dp.hosts.iter())
+        });
         if lanes.is_empty() && !meta::step(master, &run, &mut meta).await {
             run.ended = Some(master.env.wall().secs());
             break;
@@ -158,8 +160,8 @@ async fn work_on(master: &Master, mut run: ScrubRun) {
         {
             run.bytes_read += bytes_read;
             let read = next.clone().ok().filter(|_| run.deep && !has_gap);
-            if pays(master, &owed, (run.number, id), from, read)
-                && !probes::is_awaited(master, &owed, id)
+            if pays(master, owed, (run.number, id), from, read)
+                && !probes::is_awaited(master, owed, id)
             {
                 paid.insert(id.0..id.0 + 1);
             }
@@ -185,20 +187,15 @@ async fn work_on(master: &Master, mut run: ScrubRun) {
         same.clone_from(&run);
         let find = |number: &u64| scrub.runs.iter().find(|it| it.number == *number);
         meta.runs.retain(|number, _| find(number).is_some());
-        scrub.extra.set_part(&meta);
-        scrub.extra.edit(|Windows(all): &mut Windows| {
-            all.insert(run.number, window.clone());
-            all.retain(|number, _| find(number).is_some_and(|it| it.ended.is_none()));
-        });
-        scrub.extra.edit(|overdue: &mut Overdue| {
-            overdue.settle(&paid, &owed);
-            skipped
-                .iter()
-                .for_each(|id| overdue.add_skipped(*id, run.deep, master.env.wall().secs()));
-            if run.ended.is_some() && run.volume.is_none() && run.partition.is_none() {
-                overdue.covered = overdue.covered.max(run.started);
-            }
-        });
+        scrub.meta.clone_from(&meta);
+        scrub.windows.insert(run.number, window.clone());
+        scrub.windows.retain(|number, _| find(number).is_some_and(|it| it.ended.is_none()));
+        let overdue = &mut scrub.overdue;
+        overdue.settle(&paid, owed);
+        skipped.iter().for_each(|id| overdue.add_skipped(*id, run.deep, master.env.wall().secs()));
+        if run.ended.is_some() && run.volume.is_none() && run.partition.is_none() {
+            overdue.covered = overdue.covered.max(run.started);
+        }
         Ok(())
     });
     if let Err(why) = stored.await {

@@ -8,10 +8,9 @@ use crate::features::scrub::rules::window::{
 };
 use crate::ids::PartitionId;
 use crate::master::{Master, probes};
-use crate::model::{DataPartition, FindingKind, PartitionKind, Phase};
+use crate::model::own::overdue::Due;
+use crate::model::{DataPartition, FindingKind, Overdue, PartitionKind, Phase};
 use crate::plan::origins::Origins;
-use crate::plan::overdue::{Due, Overdue};
-use crate::plan::reading::Reading;
 use crate::state::State;
 use futures::future::join_all;
 use rangemap::RangeSet;
@@ -74,7 +73,7 @@ impl Pass {
                 self.open.insert(0, *id);
             }
         }
-        let width = if Reading::of(state).verifier_port == 0 { WIDTH } else { OWED_WIDTH };
+        let width = if state.scrubber().reading.verifier_port == 0 { WIDTH } else { OWED_WIDTH };
         for range in overdue.candidates() {
             self.next = self.next.max(range.start);
             while self.next < range.end {
@@ -105,8 +104,8 @@ pub(super) fn is_disputed(state: &State, overdue: &Overdue, dp: &DataPartition) 
 
 /// One turn.
 pub(super) async fn work(master: &Master) {
-    let (env, overdue) = (&master.env, Overdue::of(&master.state()));
-    let last_restart = overdue.last_restart();
+    let (env, overdue) = (&master.env, master.state().scrubber().overdue.clone());
+    let last_restart = overdue.last_restart;
     let (mut pass, mut held) = {
         let candidates = overdue.candidates();
         let passes = &mut master.live().features.scrubber.passes;
@@ -174,10 +173,9 @@ pub(super) async fn work(master: &Master) {
     }
     master.comparisons.wide_mib.store(0, Ordering::Relaxed);
     let settled = change(master, "scrub", |_, scrub| {
-        scrub.extra.edit(|it: &mut Overdue| {
-            positions.iter().for_each(|(id, (due, extent))| it.set_position(*id, *due, *extent));
-            it.settle(&done, &overdue);
-        });
+        let stored = &mut scrub.overdue;
+        positions.iter().for_each(|(id, (due, extent))| stored.set_position(*id, *due, *extent));
+        stored.settle(&done, &overdue);
         Ok(())
     });
     if (!done.is_empty() || !positions.is_empty())

@@ -1,10 +1,10 @@
 //! Records restarts of data nodes and finished copies, which make partitions due for a scrub.
 
 use super::{awaits_reports, change};
-use crate::features::scrub::rules::restarts::{Starts, Watch};
+use crate::features::scrub::rules::restarts::Watch;
 use crate::master::Master;
 use crate::model::Scrub;
-use crate::plan::overdue::Overdue;
+use crate::plan::overdue;
 use crate::state::State;
 use crate::wire::reply::ApiError;
 
@@ -24,13 +24,10 @@ pub(crate) async fn round(master: &Master) {
 /// Commits what the last reports say.
 pub(crate) async fn record(master: &Master) -> Result<(), ApiError> {
     let follow = |state: &State, scrub: &mut Scrub| -> Watch {
-        let (mut starts, mut overdue): (Starts, Overdue) = (scrub.extra.part(), scrub.extra.part());
         let (moment, reports) = (master.moment_of(state), master.reports());
         let mut watch = master.live().features.scrubber.restarts.clone();
-        watch.follow(&moment.view(&reports), &mut starts, &mut overdue);
-        overdue.add_copies(state, moment.wall_secs);
-        scrub.extra.set_part(&starts);
-        scrub.extra.set_part(&overdue);
+        watch.follow(&moment.view(&reports), &mut scrub.starts, &mut scrub.overdue);
+        overdue::add_copies(&mut scrub.overdue, state, moment.wall_secs);
         watch
     };
     let state = master.state();

@@ -7,11 +7,10 @@ use crate::features::scrub::rules::window::{OWED_STEP_BYTES, STEP_BYTES};
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::master::moves::extents;
+use crate::model::own::overdue::Due;
 use crate::model::{Finding, FindingKind};
 use crate::mutants::mutant;
-use crate::plan::corrupt::Corrupt;
 use crate::plan::moves::settling::quickly_read_bytes;
-use crate::plan::overdue::Due;
 use crate::plan::reports::sum;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
@@ -50,7 +49,7 @@ pub(super) async fn step(
         findings::try_to_confirm(master, id, Vec::new()).await;
     }
     let mut examiner = Examiner::of(master, id)?;
-    if from == 0 && Corrupt::of(&master.state()).0.contains_key(&id.0) {
+    if from == 0 && master.state().scrubber().corrupt.0.contains_key(&id.0) {
         corrupt::check(master, id).await?;
     }
     let applied = match depth {

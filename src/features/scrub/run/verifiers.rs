@@ -2,19 +2,17 @@
 
 use crate::master::Master;
 use crate::master::rights::random_secret;
-use crate::plan::reading::Reading;
 use crate::wire::reply::ApiError;
 
 /// Port 0 disables them. The key is made once, and kept unless a new one is asked for.
 pub async fn set(master: &Master, actor: &str, port: u16, new_key: bool) -> Result<(), ApiError> {
     let key = random_secret(&master.env);
     let changed = super::change(master, actor, |_, scrub| {
-        scrub.extra.edit(|it: &mut Reading| {
-            it.verifier_port = port;
-            if new_key || (port != 0 && it.verifier_key.is_empty()) {
-                it.verifier_key.clone_from(&key);
-            }
-        });
+        let reading = &mut scrub.reading;
+        reading.verifier_port = port;
+        if new_key || (port != 0 && reading.verifier_key.is_empty()) {
+            reading.verifier_key.clone_from(&key);
+        }
         Ok(())
     });
     changed.await

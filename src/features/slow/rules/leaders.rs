@@ -1,11 +1,11 @@
 //! Raft leaders serve reads and overwrites. They leave an avoided device, and its share returns when it has recovered.
 
+use crate::model::own::slow::Device;
 use crate::model::{PartitionKey, PartitionKind, QuietKind};
-use crate::plan::autopilot::{Kept, record_of};
+use crate::plan::autopilot::record_of;
 use crate::plan::cluster::Cluster;
 use crate::plan::maintenance::quiet;
 use crate::plan::partition::{Partition, leader, live_hosts};
-use crate::plan::slow::Device;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -63,7 +63,7 @@ impl Leaders {
 fn is_held(cluster: &Cluster<'_>) -> bool {
     let record = record_of(cluster.state);
     record.hold.is_some()
-        || Kept::of(&record).is_restart_planned(cluster.wall_secs)
+        || record.healing.is_restart_planned(cluster.wall_secs)
         || quiet(cluster).any(|it| it.kind != QuietKind::Code)
 }
 

@@ -3,13 +3,13 @@
 //! A group of peers is pinged at one moment, so a stall of the master or of their common link makes none of them slow.
 
 use crate::ids::PartitionId;
-use crate::model::{DutyMode, PartitionKind};
+use crate::model::own::slow::Device;
+use crate::model::{Duty, DutyMode, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::autopilot::record_of;
 use crate::plan::capability::META_PING;
 use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::Site;
-use crate::plan::slow::{self, Device};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -98,7 +98,7 @@ impl Samples {
             all.into_iter().skip(self.rounds % rounds).step_by(rounds)
         };
         // Steering must not begin if other nodes are slow too. With fewer pings they would be noticed too late.
-        let may_steer_soon = slow::mode(&record_of(cluster.state)) == DutyMode::On
+        let may_steer_soon = record_of(cluster.state).settings.mode(Duty::Slow) == DutyMode::On
             && self.series.keys().any(|device| marked.clone().all(|it| it != device));
         let quiet_rounds = if may_steer_soon { 1 } else { QUIET_ROUNDS };
         in_turn(watched, 1).chain(in_turn(quiet, quiet_rounds)).collect()

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::ids::PartitionId;
-use crate::model::{Autopilot, DataPartition};
+use crate::model::{Autopilot, DataPartition, Duty};
 use crate::plan::world::choices::for_all;
 use crate::plan::world::{World, data_addr, data_report};
 use std::time::Duration;
@@ -13,7 +13,7 @@ fn a_slow_node_is_avoided_exactly_if_it_is_the_only_one() {
     const NODES: u64 = 12;
     let (mut start, _, dp) = World::with_data_partition(NODES);
     let mut record = Autopilot::default();
-    record.settings.modes.insert(slow::DUTY.into(), DutyMode::On);
+    record.settings.set_mode(&[Duty::Slow], DutyMode::On);
     start.put(record);
     let partitions = Vec::from_iter((1..=NODES).map(|n| DataPartition {
         partition_id: PartitionId(n),

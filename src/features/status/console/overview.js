@@ -25,8 +25,7 @@ async function getNodes() {
 
 /** @type {(health: Object) => Element} */
 function healthCard(health) {
-  // A leader of an older release has only problems.
-  const incidents = health.Incidents ?? health.Problems.map(it => ({ ...it, Cause: it.What, Action: it.Help, Symptoms: [], Nodes: [] }));
+  const incidents = health.Incidents;
   const notes = [
     ...health.Quiet.map(it => `${it.What} for another ${age(it.LeftSecs)}${it.Reason && `: ${it.Reason}`}`),
     ...health.Autopilot.map(it => `Autopilot: ${it}`),

@@ -9,8 +9,7 @@ async function nodesPage() {
     column.link("Address", "Addr", "node"), column.state(nodeStates), { name: "Kind", value: it => `${it.Kind} ${it.Media}` },
     column.text("Zone", "Zone"), column.text("Rack", "Rack"), ...USAGE_COLUMNS, column.number("Partitions", "Partitions"),
   ];
-  // A leader of an older release lacks the route.
-  const [nodes, zones] = await Promise.all([getNodes(), get("/status/zones", {}, LIST).catch(() => [])]);
+  const [nodes, zones] = await Promise.all([getNodes(), get("/status/zones", {}, LIST)]);
   const pools = zones.flatMap(({ Name, Space, Memory }) => [{ Name, Kind: "data", ...Space }, { Name, Kind: "meta", ...Memory }]);
   const ofZones = [column.text("Zone", "Name"), column.text("Nodes", "Kind"), column.number("Up", "Up"), ...USAGE_COLUMNS, column.number("Full in", "FullInSecs", age)];
   return [heading("Nodes"), table("All nodes", columns, nodes), table("Zones", ofZones, pools, "zone")];

@@ -1,14 +1,14 @@
 //! States whose beginning and end are events.
 
+use crate::model::own::slow::Steering;
 use crate::model::{Brake, DutyMode};
 use crate::plan::autopilot::{Status, explain, record_of};
 use crate::plan::broken::faults_on;
 use crate::plan::capacity::Verdict;
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
-use crate::plan::meta_scrub::MetaScrubs;
+use crate::plan::meta_scrub;
 use crate::plan::partition::{Found, Trouble, Troubled};
-use crate::plan::slow::Steering;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -148,7 +148,7 @@ pub fn observe(
             );
         }
     }
-    for it in MetaScrubs::of(state).findings(state, None) {
+    for it in meta_scrub::findings(state, &state.scrubber().meta, None) {
         add(Differs, &format!("mp:{}", it.partition));
     }
     let working =

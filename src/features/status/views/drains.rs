@@ -7,7 +7,6 @@ use crate::plan::autopilot::Drains;
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::disks::{has_failed, is_stuck, leavers};
 use crate::plan::moves::drain::{meta, node::has_rest};
-use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
 use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
@@ -161,7 +160,7 @@ fn counted(
         it.ended >= since
             && it.ending == Ending::Done
             && it.last.from == work.node
-            && (work.disk.is_empty() || Origin::of(&it.last).from_disk == work.disk)
+            && (work.disk.is_empty() || it.last.origin.from_disk == work.disk)
     });
     let moved: Vec<u64> = moved.map(|it| bytes_moved(cluster, it)).collect();
     let (copied, rest): (Vec<u64>, Vec<u64>) =

@@ -9,7 +9,6 @@ use crate::plan::partition::{Found, Trouble};
 use crate::view::masters::MasterView;
 use serde::{Deserialize, Serialize};
 
-/// The reply of `/status`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Summary {

@@ -83,10 +83,10 @@ impl ZoneRow {
     }
 }
 
-/// The reply of `/status`: the released summary, and what it has gained since.
+/// The reply of `/status`: the summary, which masters also remember, and what only a leader knows.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
-pub struct Outlook {
+pub struct ClusterStatus {
     #[serde(flatten)]
     pub summary: Summary,
     /// Bytes that data nodes hold back for incoming replicas.
@@ -97,9 +97,7 @@ pub struct Outlook {
     /// Of each zone and medium.
     pub room: Vec<RoomView>,
     /// The mode of access control, and what comes next.
-    #[serde(default)]
     pub access: String,
-    #[serde(default)]
     pub approved_stops: Vec<StopRow>,
 }
 
@@ -113,7 +111,7 @@ pub struct StopRow {
     pub until: i64,
 }
 
-impl Outlook {
+impl ClusterStatus {
     pub(crate) fn of(summary: Summary, zones: &[ZoneRow], state: &State, access: String) -> Self {
         let stop_row = |(addr, it): (&str, &ApprovedStop)| StopRow {
             addr: addr.to_owned(),
@@ -160,7 +158,7 @@ mod tests {
             });
             growth.sample(&world.view());
         }
-        let it = Outlook::of(
+        let it = ClusterStatus::of(
             Summary::default(),
             &ZoneRow::all(&world.view(), &growth),
             &world.state,

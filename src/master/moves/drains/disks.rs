@@ -78,7 +78,7 @@ pub(crate) async fn poll_drains(master: &Master, term: Term) {
     // A new leader does not know yet which nodes are down.
     let is_new = master.reports().presumes(master.env.now().0);
     let holds_slot = |disk: &DecommissionDisk| is_new || !disks::is_stuck(&state, disk);
-    for key in disks::to_start_beside(&state, state.settings.disk_limit(), holds_slot) {
+    for key in disks::to_start(&state, state.settings.disk_limit(), holds_slot) {
         if let Err(why) = start(master, &key, term).await {
             tracing::info!(addr = key.0, disk = key.1, %why, "failed to start a disk drain; will retry");
         }

@@ -10,12 +10,11 @@ use crate::ids::Term;
 use crate::master::Master;
 use crate::master::moves::changes::change_move;
 use crate::master::replica::on;
-use crate::model::{Move, Phase, Task};
+use crate::model::own::move_details::Proof;
+use crate::model::{Move, Phase, Settling, Task};
 use crate::mutants::mutant;
 use crate::plan::data_partition::live_hosts;
-use crate::plan::fence::{self, APPENDS_CONTINUE, Fence};
-use crate::plan::moves::gate::Proof;
-use crate::plan::moves::settling::Settling;
+use crate::plan::fence::{self, APPENDS_CONTINUE};
 use crate::plan::moves::{MoveChange, Reached};
 use crate::wire::reply::ApiError;
 use futures::future::{join_all, try_join_all};
@@ -39,7 +38,7 @@ pub(crate) struct Sources {
 /// One round over all fenced moves. It rolls back those whose long steps are in vain.
 pub(crate) async fn watch_appends(master: &Master, term: Term) {
     let state = master.state();
-    let fenced = state.moves.values().filter(|mv| mv.phase.fills() && Fence::of(mv).is_on);
+    let fenced = state.moves.values().filter(|mv| mv.phase.fills() && mv.fence.is_on);
     join_all(fenced.map(|mv| watch(master, mv, term))).await;
 }
 
@@ -71,7 +70,7 @@ pub(super) async fn guard(
     target: Target<'_>,
     verification: impl Future<Output = Result<Reached, ApiError>>,
 ) -> Result<Reached, ApiError> {
-    if !Fence::of(target.mv).is_on {
+    if !target.mv.fence.is_on {
         return verification.await;
     }
     if !note_size(target, largest(target).await?) {
@@ -86,7 +85,7 @@ pub(super) async fn guard(
 /// Precedes each request to remove the old replica of a verified move, which may be long after the verification.
 /// After an append it withdraws the proof, and fails.
 pub(crate) async fn confirm(master: &Master, mv: &Move) -> Result<(), ApiError> {
-    let is_proven = mv.task == Task::Relay && mv.extra.part::<Proof>().source_bytes.is_some();
+    let is_proven = mv.task == Task::Relay && mv.proof.source_bytes.is_some();
     if !is_proven || mv.phase != Phase::Leaving || mutant!("no append follows a verification") {
         return Ok(());
     }
@@ -102,7 +101,7 @@ pub(crate) async fn confirm(master: &Master, mv: &Move) -> Result<(), ApiError> 
 /// Completes the proof of a fenced move. The next leader needs the size. An open file can also get an append
 /// between the last poll and the deletion of the old replica, so a backup and a scrub follow.
 pub(super) fn complete(target: Target<'_>, proof: &mut Proof) {
-    if Fence::of(target.mv).is_on && proof.is_made {
+    if target.mv.fence.is_on && proof.is_made {
         proof.source_bytes = target.master.live().moves.progress(target.mv).sources.bytes;
         proof.is_complete = false;
     }
@@ -126,7 +125,7 @@ async fn largest(Target { master, mv, from }: Target<'_>) -> Result<Option<u64>,
 fn note_size(Target { master, mv, .. }: Target<'_>, bytes: Option<u64>) -> bool {
     let mut live = master.live();
     let seen = &mut live.moves.progress(mv).sources;
-    let before = seen.bytes.or(mv.extra.part::<Proof>().source_bytes);
+    let before = seen.bytes.or(mv.proof.source_bytes);
     if before.is_some() && bytes > before {
         seen.growths +=
             if matches!(mv.phase, Phase::Priming | Phase::Repairing) { 1 } else { GROWTHS_MAX };

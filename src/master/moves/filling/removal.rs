@@ -7,14 +7,14 @@ use super::target::Target;
 use super::verify::store;
 use crate::master::fresh::report_now;
 use crate::master::replica::on;
-use crate::model::{PartitionKind, Task};
+use crate::model::own::move_details::Proof;
+use crate::model::{PartitionKind, Settling, Task};
 use crate::mutants::mutant;
 use crate::plan::moves::Reached;
-use crate::plan::moves::gate::Proof;
 use crate::plan::moves::precedence::is_automatic;
-use crate::plan::moves::settling::{Settling, quickly_read_bytes};
+use crate::plan::moves::settling::quickly_read_bytes;
 use crate::plan::origins::Origins;
-use crate::plan::overdue::Overdue;
+use crate::plan::overdue;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
     let state = master.state();
     let dp = state.data_partitions.get(&mv.partition);
     let has_two_sources = |dp| {
-        let overdue = Overdue::with_last_copies(&state, mv.partition);
+        let overdue = overdue::with_last_copies(&state, mv.partition);
         !Origins::of(&state, &overdue, dp).may_share_source(&staying)
     };
     // Two replicas that stay can prove each other later, while the backup is kept.

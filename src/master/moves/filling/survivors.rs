@@ -13,11 +13,12 @@ use crate::features::hooks;
 use crate::master::compare::{Holes, Span, Use, compare};
 use crate::master::replica::on;
 use crate::model::Phase;
+use crate::model::own::move_details::Proof;
 use crate::mutants::mutant;
-use crate::plan::moves::gate::{Proof, is_failing};
+use crate::plan::moves::gate::is_failing;
 use crate::plan::moves::settling::is_deferred;
 use crate::plan::origins::Origins;
-use crate::plan::overdue::Overdue;
+use crate::plan::overdue;
 use crate::plan::reports::Reports;
 use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
@@ -159,7 +160,7 @@ impl<'a> Survey<'a> {
     /// The extents whose CRCs may be right beside wrong bytes, or the reverse.
     fn doubtful(&self) -> BTreeSet<u64> {
         let (state, id) = (self.target.master.state(), self.target.mv.partition);
-        let (overdue, dp) = (Overdue::of(&state), state.data_partitions.get(&id));
+        let (overdue, dp) = (&state.scrubber().overdue, state.data_partitions.get(&id));
         let due = dp.and_then(|dp| overdue.due(dp));
         let since =
             due.and_then(
@@ -219,7 +220,7 @@ impl<'a> Survey<'a> {
         let (target, doubtful, all) = (self.target, self.doubtful(), bytes(open));
         let (state, id) = (target.master.state(), target.mv.partition);
         let Some(dp) = state.data_partitions.get(&id) else { return Ok(()) };
-        let origins = Origins::of(&state, &Overdue::with_last_copies(&state, id), dp);
+        let origins = Origins::of(&state, &overdue::with_last_copies(&state, id), dp);
         let mut done = 0;
         for (at, host) in self.hosts.iter().enumerate() {
             let is_own = |it: &&Extent| self.witness(&origins, it) == Some(at);

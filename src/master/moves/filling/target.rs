@@ -15,7 +15,6 @@ use crate::plan::capability::Capability;
 use crate::plan::compare::wanted;
 use crate::plan::copies::{is_condemned, is_stale};
 use crate::plan::moves::DISK_HAS_FAILED;
-use crate::plan::overdue::Overdue;
 use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;
@@ -88,7 +87,7 @@ impl<'a> Target<'a> {
 
     /// Tells operators what the step waits for.
     pub fn note_wait(&self, reason: Reason) {
-        self.master.live().moves.progress(self.mv).set_wait(Some((reason, None)));
+        self.master.live().moves.progress(self.mv).wait = Some(reason);
     }
 
     pub fn remember<T>(&self, change: impl FnOnce(&mut Attempt) -> T) -> T {
@@ -192,7 +191,7 @@ impl<'a> Target<'a> {
             extents(master, host, mv.partition).await.map_err(on(host))
         };
         let (state, mut from) = (master.state(), Vec::from_iter(from));
-        let (overdue, key) = (Overdue::of(&state), (mv.kind, mv.partition));
+        let (overdue, key) = (&state.scrubber().overdue, (mv.kind, mv.partition));
         from.sort_by_key(|host| {
             (
                 is_condemned(&state, key, host),

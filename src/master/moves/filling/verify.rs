@@ -7,15 +7,13 @@ use super::verify_bytes::first_difference;
 use super::{appends, numbering, survivors};
 use crate::env::Mono;
 use crate::master::compare::Difference;
-use crate::model::{Baseline, Duty, Evidence, Move, Record, Task};
+use crate::model::own::move_details::Proof;
+use crate::model::{Baseline, Duty, Evidence, Move, Record, Settling, Task};
 use crate::mutants::mutant;
 use crate::plan::backups::has_room;
 use crate::plan::compare::contested;
-use crate::plan::fence::Fence;
 use crate::plan::moves::Reached;
-use crate::plan::moves::gate::Proof;
-use crate::plan::moves::settling::{ON_DISK_AFTER, ON_SLOW_DISK_AFTER, Settling};
-use crate::plan::overdue::Overdue;
+use crate::plan::moves::settling::{ON_DISK_AFTER, ON_SLOW_DISK_AFTER};
 use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
@@ -31,10 +29,9 @@ pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
 
 async fn prove_and_wait(target: Target<'_>) -> Result<Reached, ApiError> {
     let to = target.addr();
-    let settling: Settling = target.mv.extra.part();
+    let settling = &target.mv.settling;
     // A leader of an earlier release has compared the copy with its source alone.
-    let Some(evidence) = settling.evidence.filter(|_| target.mv.extra.part::<Proof>().is_made)
-    else {
+    let Some(evidence) = settling.evidence.filter(|_| target.mv.proof.is_made) else {
         let target_started = target.started();
         target.remember(|it| it.follow_start(target_started));
         let (evidence, mut proof) = match prove(target).await? {
@@ -93,7 +90,8 @@ fn begin_flush(target: Target<'_>) -> Mono {
     if is_empty || mutant!("a copy is on disk at once") {
         return target.master.env.now();
     }
-    let (to, proof) = (target.addr().to_owned(), target.mv.extra.part::<Proof>());
+    let to = target.addr().to_owned();
+    let proof = &target.mv.proof;
     let is_final = target.mv.task == Task::Relay
         && !proof.may_be_unsynced
         && target.mv.transfer.bytes_copied > 0;
@@ -125,8 +123,8 @@ pub(super) async fn record(
     let stored = target.master.commit_record(&target.mv.actor, |txn| {
         let now = txn.read::<Move>(&target.mv.key()).filter(|now| **now == *target.mv)?;
         let mut mv = Move::clone(&now);
-        mv.extra.set_part(&settling);
-        mv.extra.set_part(&proof);
+        mv.settling = settling;
+        mv.proof.clone_from(&proof);
         Some(mv)
     });
     stored.await?;
@@ -223,8 +221,8 @@ fn is_doubted(target: Target<'_>) -> bool {
     let (state, id) = (target.master.state(), target.mv.partition);
     let dp = state.data_partitions.get(&id);
     target.mv.verifies_bytes
-        || dp.is_some_and(|dp| Overdue::of(&state).joint_restarts(dp).next().is_some())
-        || Fence::of(target.mv).is_on
+        || dp.is_some_and(|dp| state.scrubber().overdue.joint_restarts(dp).next().is_some())
+        || target.mv.fence.is_on
         || !target.has_all_hosts()
         || state.damage.contains_key(&id)
 }

@@ -1,9 +1,9 @@
 //! Compares a new data replica with its sources. After an error it resumes where it stopped.
 
 use super::target::Target;
+use crate::limits::PAGE;
 use crate::master::compare::{Difference, Holes, Span, Use, compare};
 use crate::model::FindingKind;
-use crate::plan::compare::PAGE;
 use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;

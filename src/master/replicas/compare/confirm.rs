@@ -2,10 +2,11 @@
 
 use super::scan::Readers;
 use super::{Charges, Span};
+use crate::limits::PAGE;
 use crate::master::replica::Replicas;
 use crate::model::FindingKind;
 use crate::nodes::read::Contents;
-use crate::plan::compare::{PAGE, Suspects};
+use crate::plan::compare::Suspects;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use std::time::Duration;

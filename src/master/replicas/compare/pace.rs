@@ -6,7 +6,6 @@ use crate::limits::READ_BYTES;
 use crate::master::Master;
 use crate::master::replica::Replicas;
 use crate::model::{DataPartition, ScrubSettings};
-use crate::plan::reading::Reading;
 use std::sync::atomic::Ordering;
 
 /// What a comparison is for. Each use has a limit of its own.
@@ -107,7 +106,8 @@ impl<'a> Charges<'a> {
         let free_at =
             |id: &MasterId| master.comparisons.pace.lock().free_at(&Limit::Master(*id)).max(now);
         let id = masters.iter().copied().min_by_key(free_at).unwrap_or(master.config.id);
-        let begins = self.charge(vec![Limit::Master(id)], Reading::of(&master.state()).master_mib);
+        let begins =
+            self.charge(vec![Limit::Master(id)], master.state().scrubber().reading.master_mib);
         // A small read does not queue behind the scans. It delays those after it.
         if self.bytes > READ_BYTES {
             master.env.clock.sleep_until(begins).await;

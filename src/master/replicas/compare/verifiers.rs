@@ -5,11 +5,11 @@ use super::pace::Charges;
 use super::scan::{Readers, Scan, Scanned};
 use super::{Span, Use};
 use crate::env::Purpose;
+use crate::limits::PAGE;
 use crate::master::Master;
 use crate::master::replica::Replicas;
+use crate::model::Reading;
 use crate::mutants::mutant;
-use crate::plan::compare::PAGE;
-use crate::plan::reading::Reading;
 use crate::plan::reports::sum;
 use crate::verifier::{self, BLOCK, Hashes, Order, hash};
 use crate::wire::reply::ApiError;
@@ -48,7 +48,7 @@ impl Master {
 /// Finds out which verifiers can be used.
 pub(crate) async fn ping_verifiers(master: &Master) {
     let (state, known) = (master.state(), &master.comparisons.verifiers);
-    if Reading::of(&state).verifier_port == 0 {
+    if state.scrubber().reading.verifier_port == 0 {
         return known.lock().clear();
     }
     known.lock().retain(|addr, _| state.data_node_by_addr(addr).is_some());
@@ -77,7 +77,7 @@ fn note(master: &Master, node: &str, outcome: Result<u64, &str>, backoff: Durati
 
 async fn ask(master: &Master, order: Order) -> Option<Hashes> {
     let (env, Reading { verifier_port, verifier_key, .. }) =
-        (&master.env, Reading::of(&master.state()));
+        (&master.env, master.state().scrubber().reading.clone());
     let (timeout, backoff) = match order.spans.is_empty() {
         true => (PING_TIMEOUT, Duration::ZERO),
         false => (verifier::TIMEOUT, BACKOFF),

@@ -12,7 +12,6 @@ use crate::plan::capability::DIRECTED_START;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::{is_complete, unverified};
 use crate::plan::life::Life;
-use crate::plan::overdue::Overdue;
 use crate::plan::partition::{Partition, leader, reported_life};
 use crate::plan::stuck::{Response, Sign};
 use crate::plan::volume::may_be_removed;
@@ -37,7 +36,7 @@ pub(super) async fn probe(master: &Master, term: Term, id: PartitionId) -> Progr
     let hosts = hosts(&cluster, dp);
     let those =
         |is: &dyn Fn(&str) -> bool| Vec::from_iter(hosts.iter().filter(|it| is(it)).cloned());
-    let has_restarted = |host: &str| Overdue::of(state).has_restarted(id, host);
+    let has_restarted = |host: &str| state.scrubber().overdue.has_restarted(id, host);
     let (fails, leader) = (probed.failure(key).is_some(), leader(&cluster, &**dp));
     let has_hung = |host: &str| {
         probed.failure(key).is_some_and(|it| it.commits_nothing)
@@ -141,7 +140,7 @@ async fn find_expendable(master: &Master, id: PartitionId) {
     let is_staying =
         |host: &&String| probed.suspect(key, host).is_none() && is_complete(&state, key, host);
     for (host, stuck) in probed.stuck_in(key).filter(|it| !it.1.is_expendable) {
-        let overdue = Overdue::of(&state);
+        let overdue = &state.scrubber().overdue;
         let is_explained = match stuck.sign {
             Sign::Stopped => overdue.has_restarted(id, host),
             // It has committed entries that the others have lost, so it accepts none of theirs.

@@ -4,7 +4,7 @@ use super::is_at_ease;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::model::{InternedList, PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
-use crate::plan::overdue::Overdue;
+use crate::plan::overdue;
 use crate::plan::partition::Partition;
 use crate::state::State;
 use cfs_master_base::quorum::Quorum;
@@ -43,10 +43,10 @@ impl Causes {
         state: &Arc<State>,
         term: Term,
     ) -> Vec<PartitionKey> {
-        let overdue = Overdue::of(state);
+        let overdue = &state.scrubber().overdue;
         let gone = Vec::from_iter(self.state.iter().flat_map(|before| deleted(before, state)));
-        let mut due = Vec::from_iter(overdue.restarted_after(state, self.last_restart));
-        self.last_restart = overdue.last_restart();
+        let mut due = Vec::from_iter(overdue::restarted_after(state, self.last_restart));
+        self.last_restart = overdue.last_restart;
         if let Some(before) = self.state.replace(state.clone()) {
             due.extend(moved(&before, state));
             let partitions = |volume| state.data_partitions_of_volume(volume);

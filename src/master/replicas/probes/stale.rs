@@ -8,11 +8,12 @@ use crate::limits;
 use crate::master::Master;
 use crate::master::leaders::take_lead_from_hidden;
 use crate::master::live::Live;
-use crate::model::{DataPartition, Stale};
+use crate::model::own::overdue::Restart;
+use crate::model::{DataPartition, Overdue, Stale};
 use crate::mutants::mutant;
 use crate::plan::copies::may_hold_only_version;
 use crate::plan::fence::is_needed_to_hide;
-use crate::plan::overdue::{Overdue, Restart};
+use crate::plan::overdue;
 use crate::plan::partition::Partition;
 use crate::plan::stuck::{Probed, Response, Sign, Stuck};
 use crate::state::State;
@@ -75,7 +76,7 @@ impl Staleness {
         if self.unproven.is_empty() {
             return Vec::new();
         }
-        let overdue = Overdue::of(state);
+        let overdue = &state.scrubber().overdue;
         let is_proven = |id: &PartitionId| {
             state.data_partitions.get(id).is_none_or(|dp| {
                 !dp.stale_hosts().iter().any(|host| may_have_skipped(state, &overdue, dp, host))
@@ -132,7 +133,7 @@ pub(super) async fn take_leads(master: &Master, term: Term) {
 /// Takes in a probe that has found these hosts stale, and those in step.
 pub(super) fn note(master: &Master, dp: &DataPartition, stale: &[String], in_step: &[String]) {
     let state = master.state();
-    let overdue = || Overdue::with_last_copies(&state, dp.partition_id);
+    let overdue = || overdue::with_last_copies(&state, dp.partition_id);
     let is_unproven = |host: &String| {
         dp.stale_hosts().contains(host) && may_have_skipped(&state, &overdue(), dp, host)
     };

@@ -254,26 +254,11 @@ fn a_single_run_of_a_duty_outlasts_the_waits_before_its_moves() {
 }
 
 #[test]
-fn a_preview_adds_nodes_only_to_the_zone_that_was_named() {
-    let mut lab = Lab::with(3, 1, Duty::Heal);
-    lab.world.zone("other", MediaType::SSD, 2, 3, 0);
-    lab.run(1);
-    for_all(|choose| {
-        let add = choose.one([0, 2, 4]);
-        let (zone, added) =
-            choose.one([("default", [add, 0]), ("other", [0, add]), ("", [add / 2; 2])]);
-        let what_if = WhatIf { add, zone: zone.into(), ..WhatIf::default() };
-        let after = lab.pilot.snapshot().preview(&lab.world.view(), &what_if).after;
-        assert_eq!(Vec::from_iter(after.iter().map(|it| it.nodes - 3)), added, "{what_if:?}");
-    });
-}
-
-#[test]
 fn a_lower_count_removes_a_replica_only_while_all_work_and_agree() {
     for_all(|choose| {
         let mut lab = Lab::with(3, 1, Duty::Heal);
         let mut volume = Volume { dp_replica_num: 2, ..lab.volume.clone() };
-        volume.extra.set_part(&Lowered(true));
+        volume.removes_replicas = true;
         lab.world.put(volume);
         lab.down.extend(choose.one([None, Some(node(1)), Some(node(3))]));
         let disputed = choose.subset([1, 3].map(node));

@@ -7,10 +7,9 @@ use super::View;
 use crate::broken::is_broken;
 use crate::capability::may_copy;
 use crate::copies::{is_complete, is_stale};
-use crate::fence::{self, Fence};
+use crate::fence;
 use crate::life::Life;
 use crate::model::{DataPartition, Ending, PartitionKind, PartitionStatus, Phase};
-use crate::moves::attempts::Paused;
 use crate::moves::room::{RESERVED_WITHIN, lacks_room, may_be_reserved};
 use crate::moves::{
     Action, Ask, DISK_HAS_FAILED, MoveChange, UPGRADE_FIRST, allowed, finish, wait,
@@ -100,7 +99,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
             return wait(Reason::NotAvailable { to: to.to_owned() });
         }
     }
-    if Paused::is(mv) {
+    if mv.is_paused {
         if from.len() < all && old.holds() {
             return give_up(
                 "a replica is down, and the paused copy would hold up its repair".into(),
@@ -115,7 +114,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
         return view.beside_old_node(why);
     }
     // A Go master has begun the move, or a node was downgraded. The next attempt has a fence.
-    if fence::is_needed(cluster.reports, from.iter().chain([&mv.to.addr])) && !Fence::of(mv).is_on {
+    if fence::is_needed(cluster.reports, from.iter().chain([&mv.to.addr])) && !mv.fence.is_on {
         let why = "appends may have bypassed the copy, because a node is older than v3.5.2";
         return match from.len() == all {
             true => give_up(why.into()),

@@ -3,7 +3,7 @@
 use super::{View, doubted, failed, lost};
 use crate::life::Life;
 use crate::model::{DataPartition, Duty, Task};
-use crate::moves::gate::{self, Basis, Permit, Proof, Refusal};
+use crate::moves::gate::{self, Basis, Permit, Refusal};
 use crate::moves::movable::is_relieved;
 use crate::moves::{Action, Ask, PATIENCE_SECS, allowed, source, wait, wait_to_remove};
 use crate::mutants::mutant;
@@ -54,8 +54,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
     let permit = match permit(view, dp) {
         // No wait brings back a replica that the comparison has condemned.
         Err(refusal @ Refusal::Needed(_))
-            if !is_relieved(mv)
-                && (has_findings || mv.extra.part::<Proof>().objection.is_some()) =>
+            if !is_relieved(mv) && (has_findings || mv.proof.objection.is_some()) =>
         {
             return refused(view, dp, refusal);
         }

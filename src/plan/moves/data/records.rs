@@ -1,10 +1,10 @@
 //! What each step of a move changes in its record and in that of the data partition.
 
-use crate::fence::{APPENDS_CONTINUE, Fence};
+use crate::fence::APPENDS_CONTINUE;
+use crate::model::own::move_details::Proof;
 use crate::model::{
     DataPartition, Duty, Ending, Leftover, Move, Phase, ReplicaDisk, Task, Transfer,
 };
-use crate::moves::gate::Proof;
 use crate::moves::movable::{Effect, Stamp, is_relieved, leftover};
 use crate::moves::{MoveChange, advance, allowed, attempts, fields};
 use crate::mutants::mutant;
@@ -103,16 +103,12 @@ fn step(
             (mv.transfer.bytes_copied, mv.transfer.baseline) = (*bytes, *baseline);
             Phase::Verifying
         }
-        MoveChange::CaughtUp => {
-            mv.transfer.baseline = None;
-            Phase::Verifying
-        }
         MoveChange::Doubted => {
             mv.transfer.evidence = None;
             Phase::Verifying
         }
         MoveChange::Verified { .. } if mv.phase == Phase::Leaving => {
-            mv.extra.set_part(&Proof { is_made: true, ..Proof::default() });
+            mv.proof = Proof { is_made: true, ..Proof::default() };
             return None;
         }
         MoveChange::RepairedFrom { host } => {
@@ -121,7 +117,7 @@ fn step(
         }
         MoveChange::Verified { evidence, bytes_read } => {
             (mv.transfer.evidence, mv.transfer.bytes_read) = (Some(*evidence), *bytes_read);
-            mv.extra.edit(|it: &mut Proof| it.is_made = true);
+            mv.proof.is_made = true;
             if mv.task == Task::Add {
                 // If the volume's count was lowered again, a surplus host would make it read-only.
                 dp.raise_replica_num(if mv.duty.is_some() { u8::MAX } else { stamp.wanted });
@@ -137,7 +133,7 @@ fn step(
             roll_back(mv)
         }
         MoveChange::Reject { why } => {
-            mv.extra.edit(|it: &mut Fence| it.is_bypassed |= why.msg == APPENDS_CONTINUE);
+            mv.fence.is_bypassed |= why.msg == APPENDS_CONTINUE;
             mv.is_retried = true;
             roll_back(mv)
         }

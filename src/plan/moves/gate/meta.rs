@@ -1,6 +1,6 @@
 //! The gate for one meta replica. No node keeps a backup of it, so its removal is final.
 
-use super::{Basis, Permit, Proof, Refusal, is_forced};
+use super::{Basis, Permit, Refusal, is_forced};
 use crate::capability::may_force_meta;
 use crate::cluster::Cluster;
 use crate::copies::is_complete;
@@ -55,7 +55,7 @@ pub fn permit_meta_by_force(
 fn check_move(cluster: &Cluster<'_>, mp: &MetaPartition, mv: &Move) -> Result<(), Refusal> {
     let from = &mv.from;
     let is_readable = life(cluster, mp, from) == Life::Live;
-    if is_readable && !mv.extra.part::<Proof>().is_made {
+    if is_readable && !mv.proof.is_made {
         return Err(Refusal::Uncompared);
     }
     if mp.divergence.is_none() || mp.deviates(from) {

@@ -8,7 +8,7 @@ use crate::model::{
     EmptyNode, Ending, GroupVersion, Leftover, MetaPartition, PartitionKind, Phase, Task,
 };
 use crate::moves::stage::{ID, Stage, Staged, assert_step, events, flawed, no, unknown};
-use crate::moves::{Ask, MoveChange, Next};
+use crate::moves::{Action, Ask, MoveChange};
 use crate::wire::peer::Peer;
 use crate::wire::report::MetaPartitionReport;
 use crate::world::choices::for_all;
@@ -105,7 +105,7 @@ impl Stage<MetaPartition> {
 
     /// A live replica is compared with the others before it leaves.
     fn compared(mut self) -> Self {
-        assert_step!(self.well(), Next::Ask(Ask::Verify { .. }));
+        assert_step!(self.well(), Action::Ask(Ask::Verify { .. }));
         self
     }
 }
@@ -117,20 +117,20 @@ fn the_old_replica_stays_when_the_verified_one_dies() {
     let dead = nodes(&[4]);
     stage.pass(70);
     stage.hear_but(&dead);
-    assert_step!(stage.next(), Next::Wait(_));
+    assert_step!(stage.next(), Action::Wait(..));
     stage.outwait_late_requests(&dead);
-    assert_step!(stage.next(), Next::Change(MoveChange::Reject { .. }));
+    assert_step!(stage.next(), Action::Change(MoveChange::Reject { .. }));
 }
 
 #[test]
 fn the_old_replica_leaves_when_the_new_one_is_verified() {
     let mut stage = Stage::relay(2, 4);
-    assert_step!(stage.well(), Next::Ask(Ask::AddMember { .. }));
-    assert_step!(stage.well(), Next::Ask(Ask::Create { .. }));
+    assert_step!(stage.well(), Action::Ask(Ask::AddMember { .. }));
+    assert_step!(stage.well(), Action::Ask(Ask::Create { .. }));
     stage.hear();
-    assert_step!(stage.well(), Next::Ask(Ask::Verify { from }) if from.len() == 3);
+    assert_step!(stage.well(), Action::Ask(Ask::Verify { from }) if from.len() == 3);
     assert_eq!(stage.hosts(), nodes(&[1, 2, 3, 4]));
-    assert_step!(stage.well(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2));
+    assert_step!(stage.well(), Action::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2));
     stage.rest(3);
     stage.assert_ended(Ending::Done, &[1, 3, 4]);
 }
@@ -151,12 +151,12 @@ fn a_leader_hands_over_before_it_leaves_beside_a_dead_member() {
     let mut stage = Stage::relay(1, 4);
     stage.go_well_until(Phase::Leaving);
     stage.outwait_late_requests(&nodes(&[3]));
-    assert_eq!(stage.well(), Next::Ask(Ask::Lead { on: node(4) }));
+    assert_eq!(stage.well(), Action::Ask(Ask::Lead { on: node(4) }));
     stage.pass(6);
     for i in [1, 2, 4] {
         <MetaPartition as Staged>::hear(&mut stage, &node(i), i == 4);
     }
-    assert_step!(stage.well(), Next::Ask(Ask::RemoveMember { via, .. }) if via == [node(4)]);
+    assert_step!(stage.well(), Action::Ask(Ask::RemoveMember { via, .. }) if via == [node(4)]);
     stage.assert_ended(Ending::Done, &[2, 3, 4]);
 }
 
@@ -166,7 +166,7 @@ fn a_replica_that_is_not_verified_is_taken_back_and_the_old_one_stays() {
     stage.well();
     stage.well();
     stage.hear();
-    assert_step!(stage.step(flawed(), true), Next::Ask(Ask::Verify { .. }));
+    assert_step!(stage.step(flawed(), true), Action::Ask(Ask::Verify { .. }));
     stage.well();
     assert_eq!((stage.ending, stage.hosts()), (None, nodes(&[1, 2, 3])));
     stage.rest(3);
@@ -178,12 +178,12 @@ fn a_replica_that_is_not_verified_is_taken_back_and_the_old_one_stays() {
 fn a_replica_that_leaves_first_is_followed_by_the_new_one_as_in_v3_5_3() {
     let mut stage = Stage::replace(2, 4);
     assert!(
-        matches!(stage.well(), Next::Ask(Ask::RemoveMember { via, peer, .. }) if via == [node(1)] && peer.addr == node(2))
+        matches!(stage.well(), Action::Ask(Ask::RemoveMember { via, peer, .. }) if via == [node(1)] && peer.addr == node(2))
     );
     assert_eq!((stage.hosts(), stage.record.offline_peer_id), (nodes(&[1, 3]), 0));
     assert_eq!(stage.record.last_del_replica_time, stage.world.wall());
     assert!(
-        matches!(stage.well(), Next::Ask(Ask::AddMember { via, .. }) if via == [node(1), node(3)]),
+        matches!(stage.well(), Action::Ask(Ask::AddMember { via, .. }) if via == [node(1), node(3)]),
         "the leader first"
     );
     assert_eq!(
@@ -191,7 +191,7 @@ fn a_replica_that_leaves_first_is_followed_by_the_new_one_as_in_v3_5_3() {
         (nodes(&[1, 3, 4]), 3),
         "a host before it holds a replica"
     );
-    assert_step!(stage.well(), Next::Ask(Ask::Create { on, .. }) if on == node(4));
+    assert_step!(stage.well(), Action::Ask(Ask::Create { on, .. }) if on == node(4));
     assert!(stage.record.is_recover);
     stage.rest(3);
     stage.assert_ended(Ending::Done, &[1, 3, 4]);
@@ -202,7 +202,7 @@ fn a_replica_that_leaves_first_is_followed_by_the_new_one_as_in_v3_5_3() {
 fn a_replica_that_leads_is_followed_by_another_leader_before_a_node_joins() {
     let mut stage = Stage::replace(1, 4);
     stage.well();
-    assert_step!(stage.well(), Next::Ask(Ask::Lead { on }) if on == node(2));
+    assert_step!(stage.well(), Action::Ask(Ask::Lead { on }) if on == node(2));
     stage.rest(3);
     stage.assert_ended(Ending::Done, &[2, 3, 4]);
 }
@@ -249,7 +249,7 @@ fn a_member_that_never_joined_is_given_up_where_another_node_is_lost() {
     let mut stage = Stage::<MetaPartition>::new().adding(4);
     stage.step(unknown(), false);
     stage.outwait_late_requests(&nodes(&[3]));
-    assert_step!(stage.next(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(4));
+    assert_step!(stage.next(), Action::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(4));
 }
 
 #[test]
@@ -281,10 +281,10 @@ fn no_member_joins_two_replicas_while_an_earlier_one_may_still_join() {
             ..Leftover::default()
         });
         stage.hear();
-        assert_eq!(matches!(stage.next(), Next::Wait(_)), waits, "three of five are a majority");
+        assert_eq!(matches!(stage.next(), Action::Wait(..)), waits, "three of five are a majority");
         stage.outwait_late_requests(&nodes(&[]));
         stage.outwait_late_requests(&nodes(&[]));
-        assert_step!(stage.next(), Next::Ask(Ask::AddMember { .. }));
+        assert_step!(stage.next(), Action::Ask(Ask::AddMember { .. }));
     }
 }
 
@@ -316,7 +316,7 @@ fn the_next_leader_asks_whether_a_replica_was_created_and_believes_no_report() {
         stage.held.insert(node(4));
         stage.hear();
         stage.held = held;
-        assert_eq!(stage.next(), Next::Ask(Ask::Find { on: node(4) }));
+        assert_eq!(stage.next(), Action::Ask(Ask::Find { on: node(4) }));
         stage.rest(3);
         let last = if executed { 4 } else { 5 };
         stage.assert_ended(Ending::Done, &[1, 3, last]);
@@ -328,7 +328,10 @@ fn the_majority_stays() {
     for task in [Task::Replace, Task::Remove] {
         let mut stage = Stage::new().ask_for(task, Phase::Leaving, &node(1), &node(4));
         stage.lose_node(2);
-        assert_step!(stage.well(), Next::Change(MoveChange::Finish { ending: Ending::Failed, .. }));
+        assert_step!(
+            stage.well(),
+            Action::Change(MoveChange::Finish { ending: Ending::Failed, .. })
+        );
         assert_eq!(stage.hosts(), nodes(&[1, 2, 3]));
     }
     let mut stage = Stage::replace(2, 4);
@@ -343,7 +346,7 @@ fn a_fourth_replica_needs_a_majority_without_it() {
     stage.lose_node(2);
     let next = stage.well();
     assert!(
-        matches!(next, Next::Change(MoveChange::Finish { ending: Ending::Failed, .. })),
+        matches!(next, Action::Change(MoveChange::Finish { ending: Ending::Failed, .. })),
         "two of four would be no majority: {next:?}"
     );
 }
@@ -441,7 +444,7 @@ fn leadership_transfers_beside_a_dead_member_back_off() {
     for (secs, is_due) in [(70, false), (10, true)] {
         stage.pass(secs);
         stage.hear_but(&nodes(&[3]));
-        assert_eq!(stage.next() == Next::Ask(Ask::Lead { on: node(4) }), is_due);
+        assert_eq!(stage.next() == Action::Ask(Ask::Lead { on: node(4) }), is_due);
     }
 }
 
@@ -455,7 +458,8 @@ fn a_queued_move_waits_for_a_leftover_on_its_target_but_not_for_ever() {
         let secs = choose.one([0, 30, 60, 3_600]);
         stage.next();
         stage.hear_after(secs);
-        let waits = matches!(stage.next(), Next::Wait(why) if format!("{why:?}").contains(&addr));
+        let waits =
+            matches!(stage.next(), Action::Wait(why, _) if format!("{why:?}").contains(&addr));
         assert_eq!(waits, addr == node(4) && secs < 3_600, "{addr} after {secs} s");
     });
 }

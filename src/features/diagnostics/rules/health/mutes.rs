@@ -1,38 +1,21 @@
 //! A mute hides only the cases that were there when it was set.
 
 use super::cases::{Case, Name, Symptom};
-use crate::model::QuietKind;
-use crate::model::record::Extension;
+use crate::model::{Muted, QuietKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::maintenance::quiet;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 
 /// More cases are not told apart. They are hidden while their number does not grow.
 const TOLD_APART_MAX: usize = 10_000;
 /// For rounding, and for the clocks of two leaders.
 const SLACK_SECS: i64 = 10;
 
-/// Part of a mute's record.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Muted {
-    /// `None`: an earlier release has set it, and it hides every case.
-    pub count: Option<usize>,
-    hashes: BTreeSet<u32>,
-}
-
-impl Extension for Muted {
-    const NAME: &'static str = "muted";
-}
-
-impl Muted {
-    pub fn of(all: &[Symptom], code: &str) -> Self {
-        let cases = all.iter().find(|it| it.code == code).map_or(&[][..], |it| &it.cases);
-        let hashes =
-            cases.iter().take_while(|_| cases.len() <= TOLD_APART_MAX).map(|it| hash(code, it));
-        Self { count: Some(cases.len()), hashes: hashes.collect() }
-    }
+/// The present cases of a code.
+pub(crate) fn present(all: &[Symptom], code: &str) -> Muted {
+    let cases = all.iter().find(|it| it.code == code).map_or(&[][..], |it| &it.cases);
+    let hashes =
+        cases.iter().take_while(|_| cases.len() <= TOLD_APART_MAX).map(|it| hash(code, it));
+    Muted { count: Some(cases.len()), hashes: hashes.collect() }
 }
 
 /// Of what stays the same while a case lasts.
@@ -57,11 +40,11 @@ pub(crate) fn hide(cluster: &Cluster<'_>, mut all: Vec<Symptom>) -> Vec<Symptom>
             let began = case.age.map(|age| cluster.wall_of(cluster.now.saturating_sub(age)));
             *code == "NODE_DOWN" && began > Some(mute.since.saturating_add(SLACK_SECS))
         };
-        match mute.extra.part() {
+        match &mute.muted {
             Muted { count: Some(..=TOLD_APART_MAX), hashes } => {
                 cases.retain(|it| !hashes.contains(&hash(code, it)) || is_relapse(it))
             }
-            Muted { count: Some(count), .. } if cases.len() > count => {}
+            Muted { count: Some(count), .. } if cases.len() > *count => {}
             Muted { .. } => cases.clear(),
         }
     }

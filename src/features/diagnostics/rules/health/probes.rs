@@ -6,7 +6,7 @@ use crate::go::Time;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::partition::{Found, Trouble, leader};
-use crate::plan::power_loss::PowerLoss;
+use crate::plan::power_loss;
 use crate::view::units::count;
 use crate::wire::reply::abridged;
 use std::collections::BTreeMap;
@@ -63,10 +63,10 @@ pub(super) fn problems(cluster: &Cluster<'_>, found: &Found) -> [Option<Symptom>
 
 fn power_loss(cluster: &Cluster<'_>) -> Option<Symptom> {
     const NAMED_MAX: usize = 10;
-    let loss = PowerLoss::of(cluster.state, cluster.wall_secs)?;
-    let logs = [("data", loss.partitions), ("meta", loss.meta_partitions)];
+    let loss = power_loss::recent(cluster.state, cluster.wall_secs)?;
+    let logs = [("data", &loss.partitions), ("meta", &loss.meta_partitions)];
     let logs = logs.into_iter().filter(|it| !it.1.is_empty()).map(|(kind, ids)| {
-        let ids = ids.into_iter().flatten().map(|it| it.to_string());
+        let ids = ids.iter().cloned().flatten().map(|it| it.to_string());
         format!("{kind} partitions {}", abridged(ids, NAMED_MAX))
     });
     let logs = Vec::from_iter(logs).join(" and ");

@@ -2,12 +2,11 @@
 
 use super::{Cases, Severity, Symptom};
 use crate::model::FindingKind;
+use crate::model::own::overdue::Cause;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
-use crate::plan::corrupt::Corrupt;
 use crate::plan::meta_partition::overrun;
-use crate::plan::meta_scrub::MetaScrubs;
-use crate::plan::overdue::{Cause, Overdue};
+use crate::plan::{meta_scrub, overdue};
 use std::time::Duration;
 
 /// A scrub that has been due for longer is named.
@@ -30,18 +29,18 @@ pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 7] {
             cases.add(format!("partition {id}: {}", describe(finding)), Some(age(damage.since)));
         }
     }
-    for (id, due) in Overdue::of(cluster.state).waiting(cluster.state) {
+    for (id, due) in overdue::waiting(cluster.state) {
         if age(due.since) > OVERDUE_AFTER && due.cause != Cause::Copied {
             let why = if due.cause == Cause::Skipped { "skipped" } else { "a host has restarted" };
             overdue.add(format!("partition {id}: {why}"), Some(age(due.since)));
         }
     }
     let mut corrupt = Cases::default();
-    for (id, it) in Corrupt::of(cluster.state).iter() {
+    for (id, it) in cluster.state.scrubber().corrupt.iter() {
         corrupt.add(format!("partition {id}: {it}"), Some(age(it.since)));
     }
     let mut meta = Cases::default();
-    let scrubbed = MetaScrubs::of(cluster.state).findings(cluster.state, None);
+    let scrubbed = meta_scrub::findings(cluster.state, &cluster.state.scrubber().meta, None);
     let mut overruns = Cases::default();
     for (id, mp) in &cluster.state.meta_partitions {
         let finding = scrubbed.iter().find(|it| it.partition == *id);

@@ -1,8 +1,9 @@
 //! Blame, against every short history of one page on two or three replicas.
 
 use super::*;
-use crate::model::{Move, PastMove};
-use crate::plan::overdue::{Overdue, Restart};
+use crate::model::own::overdue::Restart;
+use crate::model::{Move, Overdue, PastMove};
+use crate::plan::overdue;
 use crate::plan::world::choices::{Choices, all};
 use crate::plan::world::{World, data_addr};
 use std::collections::{BTreeMap, BTreeSet};
@@ -96,7 +97,7 @@ impl Truth {
                 ..PastMove::default()
             });
         }
-        let overdue = Overdue::with_last_copies(&world.state, dp.partition_id);
+        let overdue = overdue::with_last_copies(&world.state, dp.partition_id);
         (world.state, dp, overdue)
     }
 

@@ -1,6 +1,6 @@
 //! The plan of `/metaNode/offline`: v3.5.3's record of a drain, kept up to date from the partitions and moves.
 //!
-//! Its destinations are a forecast until a move begins. A leader of an earlier release follows them.
+//! Its destinations are a forecast until a move begins.
 
 use super::{ACTOR, target};
 use crate::autopilot::{Drains, Refusal};

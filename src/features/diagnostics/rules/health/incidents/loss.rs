@@ -13,7 +13,6 @@ use crate::plan::copies::unverified;
 use crate::plan::liveness::Liveness;
 use crate::plan::moves::allowed::stalls_pair;
 use crate::plan::moves::drain::{is_in_progress, meta};
-use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
 use crate::plan::partition::{Partition, Trouble, is_lost};
 use crate::plan::waits::Reason;
@@ -133,7 +132,7 @@ impl Loss {
                 }
             }
             .unwrap_or_default();
-            let disk = Origin::of(mv).from_disk;
+            let disk = mv.origin.from_disk.clone();
             if wanted > 0
                 && !hosts.iter().any(|it| nodes.contains(it.as_str()))
                 && is_lost(*key, &mv.from, Some(&disk))

@@ -7,7 +7,6 @@ use crate::model::nodes::DEFAULT_RACK;
 use crate::model::{Brake, PartitionKind};
 use crate::plan::autopilot::{meets_fuse, record_of};
 use crate::plan::cluster::Cluster;
-use crate::plan::overdue::Overdue;
 use crate::plan::placement::machine;
 use crate::plan::racks::Rack;
 use crate::plan::waits::Reason;
@@ -107,7 +106,7 @@ fn has_exited_at_start(cluster: &Cluster<'_>, addr: &str) -> bool {
     let start = cluster.reports.newcomers.starts.get(&(PartitionKind::Data, addr.to_owned()));
     let node = cluster.data_node(addr);
     let has_restarted = || {
-        let overdue = Overdue::of(cluster.state);
+        let overdue = &cluster.state.scrubber().overdue;
         let mut held = cluster.state.data_partitions_on(addr);
         held.any(|it| overdue.joint_restarts(it).any(|it| it.is_observed))
     };

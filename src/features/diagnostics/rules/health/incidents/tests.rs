@@ -1,4 +1,4 @@
-use super::super::{Known, Masters, Muted, mutes, symptoms};
+use super::super::{Known, Masters, mutes, symptoms};
 use super::*;
 use crate::ids::NodeId;
 use crate::model::{
@@ -130,7 +130,7 @@ fn a_mute_hides_neither_another_node_nor_another_outage() {
         until: i64::MAX,
         ..Silence::default()
     };
-    mute.extra.set_part(&Muted::of(&checked(&mut world).1, "NODE_DOWN"));
+    mute.muted = super::super::mutes::present(&checked(&mut world).1, "NODE_DOWN");
     world.put(mute);
     for (down, named) in [(&[4][..], None), (&[4, 5], Some(5)), (&[], None), (&[4], Some(4))] {
         pass_without(&mut world, &dp, down);

@@ -1,7 +1,8 @@
 //! Nodes and disks that work, but slowly or not for long.
 
 use super::{NAMED_MAX, Triage, agree, ctl};
-use crate::plan::slow::{self, Steering};
+use crate::model::Duty;
+use crate::model::own::slow::Steering;
 use crate::view::autopilot::steering_text;
 use crate::view::incident::Incident;
 use crate::view::units::{age, count};
@@ -34,7 +35,7 @@ impl Triage<'_> {
                 let (action, command) = match first.steering {
                     Steering::NotOn => (
                         format!("check {check}. Meanwhile, steer clients away from it:"),
-                        ctl(["autopilot", "set", slow::DUTY, "on"]),
+                        ctl(["autopilot", "set", Duty::Slow.text(), "on"]),
                     ),
                     Steering::TooMany => (
                         "look for what they share, such as a switch or a busy volume:".into(),

@@ -1,18 +1,9 @@
 //! Slow nodes and disks, and what the `slow` duty does about each.
 
-use crate::model::record::Extension;
-use crate::model::{Autopilot, DataPartition, DutyMode};
+use crate::DataPartition;
 use crate::mutants::mutant;
-use crate::state::State;
 use serde::{Deserialize, Serialize};
 use std::fmt;
-
-/// The duty's name. The released [`Duty`](crate::model::Duty) cannot get a variant.
-pub const DUTY: &str = "slow";
-
-pub fn mode(record: &Autopilot) -> DutyMode {
-    record.settings.modes.get(DUTY).copied().unwrap_or_default()
-}
 
 /// A node, or one of its disks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -71,20 +62,11 @@ impl Mark {
     }
 }
 
-/// Part of the autopilot's record. [`Reports`](crate::reports::Reports) has a decoded copy.
+/// The devices that are slow, or have been lately.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Marks(pub Vec<Mark>);
 
-impl Extension for Marks {
-    const NAME: &'static str = "slow";
-    const ITEM_KEYS: &'static [&'static str] = &["device"];
-}
-
 impl Marks {
-    pub fn stored(state: &State) -> Self {
-        state.autopilot.as_ref().map(|it| it.extra.part()).unwrap_or_default()
-    }
-
     pub fn current(&self) -> impl Iterator<Item = &Mark> + Clone {
         self.0.iter().filter(|it| it.steering != Steering::Recovered)
     }

@@ -1,11 +1,9 @@
 //! Damage that no replica can repair. The replicas agree, so it is not a difference, and it holds up no move.
 //! It stays known until it is overwritten or deleted.
 
-use crate::compare::PAGE;
 use crate::ids::PartitionId;
-use crate::model::record::Extension;
-use crate::model::{Damage, Finding, FindingKind};
-use crate::state::State;
+use crate::limits::PAGE;
+use crate::{Damage, Finding, FindingKind};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -57,20 +55,11 @@ impl fmt::Display for Corruption {
     }
 }
 
-/// Part of the scrubber's record: by partition.
+/// By partition.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Corrupt(pub BTreeMap<u64, Vec<Corruption>>);
 
-impl Extension for Corrupt {
-    const NAME: &'static str = "corrupt";
-    const ITEM_KEYS: &'static [&'static str] = &["extent", "offset"];
-}
-
 impl Corrupt {
-    pub fn of(state: &State) -> Self {
-        state.scrub.as_ref().map(|it| it.extra.part()).unwrap_or_default()
-    }
-
     pub fn iter(&self) -> impl Iterator<Item = (PartitionId, &Corruption)> {
         self.0.iter().flat_map(|(id, all)| all.iter().map(|it| (PartitionId(*id), it)))
     }

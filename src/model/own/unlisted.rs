@@ -2,19 +2,14 @@
 //!
 //! A host's last finding stands for them, so it ends only when they have been read again.
 
-use crate::model::record::Extension;
-use crate::model::{Damage, Finding};
+use crate::{Damage, Finding};
 use rangemap::RangeSet;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Part of a [`Damage`]: those extents by condemned host.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Unlisted(BTreeMap<String, RangeSet<u64>>);
-
-impl Extension for Unlisted {
-    const NAME: &'static str = "unlisted";
-}
+/// Those extents by condemned host.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Unlisted(BTreeMap<String, RangeSet<u64>>);
 
 impl Unlisted {
     pub fn add(&mut self, finding: &Finding) {
