@@ -80,7 +80,7 @@ pub fn run(mut part: impl FnMut(&'static str)) {
     let found = moment.state.volumes.values().map(checked).collect();
     let cluster = moment.view(&reports);
     part("/health with most nodes unreachable");
-    black_box(health::of(&cluster, &found, &health::Masters::default()));
+    black_box(health::of(&cluster, &found, &Default::default(), &Default::default()));
     part("/okToStop for one node");
     black_box(stops::blocked(&cluster, &[&addr(1)]));
     black_box(stops::others(&cluster, &[&addr(1)]));

@@ -14,6 +14,7 @@ pub mod decommission_text;
 pub mod deletion;
 pub mod disk;
 pub mod domain;
+pub mod health_code;
 pub mod held;
 pub mod incident;
 pub mod inherited;

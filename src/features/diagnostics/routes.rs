@@ -7,8 +7,9 @@ mod stopping;
 
 pub use stopping::{ok_to_stop, prepare_restart};
 
+use super::rules;
 use super::rules::why::Answer;
-use super::rules::{self, fsck, health, why};
+use super::rules::{fsck, why};
 use super::run;
 use super::views::{FsckReply, FsckView, HealthView, Overview, ZoneView};
 use crate::api::handlers::named::{self, Among};
@@ -23,6 +24,7 @@ use crate::plan::autopilot::record_of;
 use crate::plan::moves::precedence;
 use crate::plan::moves::precedence::waits_behind;
 use crate::view::autopilot::{outage_text, wait_text};
+use crate::view::health_code::Code;
 use crate::view::units::count;
 use crate::wire::reply::{ApiError, errors};
 
@@ -167,8 +169,9 @@ pub async fn maintenance(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/mute`.
 pub async fn mute(ctx: Ctx) -> Result<Reply, ApiError> {
     let code = ctx.form()?.required("code")?.to_ascii_uppercase();
-    if !health::codes().contains(&code.as_str()) {
-        return Err(ApiError::param(format!("code must be one of {}", health::codes().join(", "))));
+    if Code::parse(&code).is_none() {
+        let all = Vec::from_iter(Code::ALL.iter().map(|it| it.text()));
+        return Err(ApiError::param(format!("code must be one of {}", all.join(", "))));
     }
     be_quiet(&ctx, &code, QuietKind::Code, vec![code.clone()]).await
 }
@@ -188,8 +191,8 @@ async fn be_quiet(
         )));
     }
     let reason = p.optional("reason").unwrap_or_default().to_owned();
-    let muted =
-        if kind == QuietKind::Code { run::to_mute(&ctx.master, name) } else { Default::default() };
+    let code = Code::parse(name).filter(|_| kind == QuietKind::Code);
+    let muted = code.map(|it| run::to_mute(&ctx.master, it)).unwrap_or_default();
     let said = match (secs, kind) {
         (0, _) => format!("{name} is no longer muted or in maintenance"),
         (_, QuietKind::Code) => format!(

@@ -24,6 +24,7 @@ use crate::plan::liveness::Liveness;
 use crate::plan::partition::Found;
 use crate::plan::reports::NodeKey;
 use crate::state::{State, Txn};
+use crate::view::health_code::Code;
 use crate::view::incident::Incident;
 use crate::wire::reply::ApiError;
 use futures::stream::{self, StreamExt};
@@ -83,7 +84,7 @@ pub(crate) fn health_with_causes(master: &Master) -> (Health, Option<Vec<Inciden
 }
 
 /// What a mute of this code would hide.
-pub(super) fn to_mute(master: &Master, code: &str) -> Muted {
+pub(super) fn to_mute(master: &Master, code: Code) -> Muted {
     examine(master, |_, _, _, all| mutes::present(&all, code))
 }
 

@@ -2,7 +2,7 @@
 
 use super::rules::age;
 use super::rules::fsck::Mismatch;
-use super::rules::health::{Health, Problem, Subject, volume_name};
+use super::rules::health::{Health, Page, Problem, volume_name};
 use super::rules::stops::Blocked;
 use super::rules::why::Answer;
 use crate::features::diagnostics::rules::tolerance::Tolerance;
@@ -14,6 +14,7 @@ use crate::plan::liveness::Liveness;
 use crate::plan::margin::{Margin, Margins};
 use crate::plan::overdue;
 use crate::state::State;
+use crate::view::health_code::Code;
 use crate::view::incident::Incident;
 use crate::view::masters::MasterView;
 
@@ -80,7 +81,7 @@ pub struct HealthView {
 struct ProblemView {
     #[serde(flatten)]
     problem: Problem,
-    subjects: Vec<Subject>,
+    subjects: Vec<Page>,
     command: String,
 }
 
@@ -130,11 +131,7 @@ impl HealthView {
             client_versions: BTreeMap::new(),
             problems: problems
                 .into_iter()
-                .map(|it| ProblemView {
-                    subjects: it.subjects(),
-                    command: it.command(),
-                    problem: it,
-                })
+                .map(|it| ProblemView { subjects: it.pages(), command: it.command(), problem: it })
                 .collect(),
             quiet: quiet
                 .into_iter()
@@ -145,7 +142,7 @@ impl HealthView {
 
     /// Adds the incidents, and puts causes before their symptoms.
     pub(crate) fn tell(&mut self, incidents: Vec<Incident>) {
-        let is_symptom = |code| incidents.iter().all(|it| it.code != code);
+        let is_symptom = |code: Code| incidents.iter().all(|it| it.code != code.text());
         self.problems.sort_by_key(|it| (it.problem.severity, is_symptom(it.problem.code)));
         self.incidents = incidents;
     }

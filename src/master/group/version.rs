@@ -12,10 +12,10 @@ use std::collections::BTreeMap;
 
 /// The masters that keep the version of the group from rising, and why.
 #[derive(Default)]
-pub(crate) struct OldMasters(Vec<String>);
+pub(crate) struct OldMasters(Vec<(String, String)>);
 
 impl OldMasters {
-    pub(crate) fn reasons(&self) -> &[String] {
+    pub(crate) fn reasons(&self) -> &[(String, String)] {
         &self.0
     }
 }
@@ -43,11 +43,11 @@ pub(crate) async fn raise_version(master: &Master) {
     let holds_back = others.map(|(_, addr)| async move {
         match supported_by(master, addr).await {
             Ok(version) if version >= own => None,
-            Ok(version) => Some(format!("{addr} supports version {version}")),
-            Err(_) => (!is_raised).then(|| format!("{addr} is unreachable")),
+            Ok(version) => Some((addr.clone(), format!("supports version {version}"))),
+            Err(_) => (!is_raised).then(|| (addr.clone(), "is unreachable".to_owned())),
         }
     });
-    let old: Vec<String> = join_all(holds_back).await.into_iter().flatten().collect();
+    let old: Vec<_> = join_all(holds_back).await.into_iter().flatten().collect();
     if master.live().old_masters.0 != old {
         master.live().old_masters.0.clone_from(&old);
     }

@@ -13,14 +13,14 @@ mod scrub;
 mod services;
 mod volumes;
 
-pub(crate) use advice::Subject;
-use cases::{Cases, Name};
+use crate::view::health_code::Code;
+pub(crate) use advice::Page;
+use cases::{Case, Cases, Subject};
 pub use services::Outages;
 pub(crate) use {cases::Symptom, masters::master_disks, masters::not_joined, volumes::old_clients};
 
 use crate::ids::VolumeId;
-use crate::model::PartitionKey;
-use crate::model::{PartitionKind, Phase, QuietKind, Silence};
+use crate::model::{PartitionKey, PartitionKind, Phase, QuietKind, Silence};
 use crate::plan::autopilot::{Status, record_of};
 use crate::plan::cluster::Cluster;
 
@@ -63,13 +63,14 @@ impl Severity {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Problem {
-    /// Stays the same in all releases.
-    pub code: &'static str,
+    pub code: Code,
     pub severity: Severity,
     pub what: &'static str,
     pub count: usize,
     /// The first of them.
     pub names: Vec<String>,
+    #[serde(skip)]
+    subjects: Vec<Subject>,
     /// Of the oldest one.
     pub age_secs: Option<u64>,
     /// What is being done, or what to do.
@@ -81,57 +82,6 @@ impl Problem {
         format!("{}: {}: {}", self.code, self.what, self.count)
     }
 }
-
-/// Every code, for requests that mute one.
-pub(crate) fn codes() -> Vec<&'static str> {
-    CODES
-        .into_iter()
-        .chain(["NODE_FROZEN", "SCRUB_OVERDUE", "EXTENTS_ABSENT", "MASTER_STANDBY"])
-        .chain(["NODE_SLOW", "DISK_SLOW", "NODE_FLAPPING", "ZONE_NAMES", "META_REPLICAS_DIFFER"])
-        .chain(["DATA_CORRUPT", "CLUSTER_STARTING", "MASTER_NOT_JOINED", "VOLUME_OLD_CLIENT"])
-        .chain(["NODE_VERSION", "LEADER_OVERLOADED", "NODE_OUT_OF_MEMORY", "MASTER_DISK_FULL"])
-        .chain(["META_RANGE_OVERRUN", "REPLICA_STUCK", "PARTITION_NO_WRITES"])
-        .chain(["PROBES_PENDING", "POWER_LOSS"])
-        .collect()
-}
-
-/// The codes of release 857264c.
-pub const CODES: [&str; 34] = [
-    "PARTITION_NO_MAJORITY",
-    "PARTITION_NO_LEADER",
-    "PARTITION_SHORT",
-    "RESTORED",
-    "NODE_DOWN",
-    "MASTER_DOWN",
-    "DISK_BROKEN",
-    "NODE_FULL",
-    "NODE_CLOCK",
-    "MASTER_CLOCK",
-    "MOVE_WAITS",
-    "NEW_LEADER",
-    "REPLICA_DAMAGED",
-    "REPLICAS_DIFFER",
-    "MASTER_VERSION",
-    "VOLUME_NO_WRITES",
-    "VOLUME_FULL",
-    "VOLUME_NEARLY_FULL",
-    "VOLUME_ZONES",
-    "DISK_FULL",
-    "REPLICA_LOST",
-    "REPLICA_UNRECORDED",
-    "NODE_HELD",
-    "NODE_WRONG_ID",
-    "FLASH_NODE_DOWN",
-    "FLASH_GROUP_DOWN",
-    "LC_NODE_DOWN",
-    "BACKUP_OLD",
-    "CERTIFICATE_EXPIRES",
-    "CERTIFICATE_EXPIRED",
-    "CLUSTER_NAME",
-    "AUTOPILOT_HELD",
-    "AUTOPILOT_BLOCKED",
-    "AUTOPILOT_ADVICE",
-];
 
 /// The cluster's health.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -167,12 +117,12 @@ pub struct Masters {
     /// With the seconds by which the clock is ahead of the leader's.
     pub clocks: Vec<(String, i64)>,
     /// Those that keep the version of the group from rising, and why.
-    pub old: Vec<String>,
+    pub old: Vec<(String, String)>,
 }
 
 /// Since when this leader has seen each code without a break.
 #[derive(Default)]
-pub struct Onsets(BTreeMap<&'static str, Duration>);
+pub struct Onsets(BTreeMap<Code, Duration>);
 
 impl Onsets {
     /// Notes the problems that there are now, and gives an age to those that have none of their own.
@@ -186,12 +136,7 @@ impl Onsets {
 }
 
 /// The health of the cluster.
-pub fn of(cluster: &Cluster<'_>, found: &Found, others: &Masters) -> Health {
-    with(cluster, found, others, &Known::default())
-}
-
-/// The same with all that the leader knows.
-pub fn with(cluster: &Cluster<'_>, found: &Found, others: &Masters, known: &Known) -> Health {
+pub fn of(cluster: &Cluster<'_>, found: &Found, others: &Masters, known: &Known) -> Health {
     summarize(cluster, found, known, &mutes::hide(cluster, symptoms(cluster, found, others, known)))
 }
 
@@ -258,8 +203,8 @@ pub(crate) fn summarize(
 
 /// The leader sends no tasks for this reason.
 pub(crate) fn standby(why: &str) -> Option<Symptom> {
-    Cases::of([why].into_iter()).problem(
-        "MASTER_STANDBY",
+    Cases::of([Case::other(why)]).problem(
+        Code::MasterStandby,
         Severity::Error,
         "reasons why these masters send no tasks, so that all nodes appear to be down",
         "stop the cluster's other masters, and start a data node whose masterAddr names these (docs/operating/takeover.md)",
@@ -294,22 +239,22 @@ fn partitions(
     {
         for troubled in &findings.troubled {
             let age = troubled.since.map(|at| cluster.now.saturating_sub(at));
-            let name = Name::Partition((*kind, troubled.id), *volume);
+            let case = Case::partition((*kind, troubled.id), *volume);
             match troubled.trouble {
                 Trouble::NoMajority => {
                     // Their nodes run, so an operator looks for the election.
                     if probes::cannot_elect(cluster, (*kind, troubled.id)) {
-                        leaderless.push(name.clone(), None);
+                        leaderless.add(case.clone());
                     }
-                    dead.push(name, age)
+                    dead.add(case.aged(age))
                 }
-                Trouble::NoLeader => leaderless.push(name, None),
+                Trouble::NoLeader => leaderless.add(case),
                 Trouble::Short if is_on_purpose(cluster, *kind, troubled, maintained) => {}
                 Trouble::Short => {
                     let key = (*kind, troubled.id);
                     let mv = cluster.state.moves.get(&key);
                     under_way += usize::from(mv.is_some_and(|mv| !is_stalled(cluster.state, mv)));
-                    short.push(name, age);
+                    short.add(case.aged(age));
                 }
             }
         }
@@ -320,19 +265,19 @@ fn partitions(
     };
     [
         dead.problem(
-            "PARTITION_NO_MAJORITY",
+            Code::PartitionNoMajority,
             Severity::Error,
             "partitions that have lost quorum and cannot accept writes",
             "start their nodes; if the nodes are permanently lost: cfs-master ctl recover ADDR ...",
         ),
         leaderless.problem(
-            "PARTITION_NO_LEADER",
+            Code::PartitionNoLeader,
             Severity::Error,
             "partitions without a raft leader",
             "wait for the election; if this persists: cfs-master ctl why data-partition ID (or meta-partition)",
         ),
         short.problem(
-            "PARTITION_SHORT",
+            Code::PartitionShort,
             Severity::Warning,
             "under-replicated partitions",
             being_moved,
@@ -373,11 +318,11 @@ fn moves(cluster: &Cluster<'_>) -> Option<Symptom> {
         let waits = cluster.wall_secs.saturating_sub(mv.since);
         if mv.phase != Phase::Waiting && waits > MOVE_WAITS_MAX || mv.failures > 0 {
             let age = Duration::from_secs(u64::try_from(waits).unwrap_or_default());
-            stuck.add(mv.number.to_string(), Some(age));
+            stuck.add(Case::of(Subject::Move(mv.number)).aged(age));
         }
     }
     stuck.problem(
-        "MOVE_WAITS",
+        Code::MoveWaits,
         Severity::Warning,
         "replica moves that are failing or stalled",
         "the master keeps retrying; for the cause: cfs-master ctl why move NUMBER",
@@ -388,10 +333,10 @@ fn new_leader(cluster: &Cluster<'_>) -> Option<Symptom> {
     let age = cluster.reports.age(cluster.now);
     let mut new = Cases::default();
     if cluster.reports.presumes(cluster.now) {
-        new.add("just elected", Some(age));
+        new.add(Case::other("just elected").aged(age));
     }
     new.problem(
-        "NEW_LEADER",
+        Code::NewLeader,
         Severity::Warning,
         "new leader still waiting for node heartbeats",
         "check again in 20 s; after a silent leader, reports can take 100 s",
@@ -399,8 +344,8 @@ fn new_leader(cluster: &Cluster<'_>) -> Option<Symptom> {
 }
 
 fn overloaded_leader(cluster: &Cluster<'_>) -> Option<Symptom> {
-    Cases::of(cluster.reports.lag.overloaded_leader().into_iter()).problem(
-        "LEADER_OVERLOADED",
+    Cases::of(cluster.reports.lag.overloaded_leader().map(Case::other)).problem(
+        Code::LeaderOverloaded,
         Severity::Warning,
         "leader that is behind with the reports of nodes",
         "give it more CPU, or check the network from the nodes to it",
@@ -408,9 +353,9 @@ fn overloaded_leader(cluster: &Cluster<'_>) -> Option<Symptom> {
 }
 
 fn restored(cluster: &Cluster<'_>) -> Option<Symptom> {
-    let backup = Cases::of(cluster.state.restored.iter().map(|_| "backup"));
+    let backup = Cases::of(cluster.state.restored.iter().map(|_| Case::other("backup")));
     backup.problem(
-        "RESTORED",
+        Code::Restored,
         Severity::Error,
         "metadata restored from a backup (moves, repairs and deletions are paused)",
         "reconcile it with the nodes: cfs-master ctl adopt",
@@ -434,8 +379,8 @@ mod tests {
                 ((PartitionKind::Data, v.id), Arc::new(found))
             })
             .collect();
-        let health = of(&world.view(), &found, &Masters::default());
-        health.problems.iter().map(|p| (p.code, p.count, p.age_secs)).collect()
+        let health = of(&world.view(), &found, &Masters::default(), &Known::default());
+        health.problems.iter().map(|p| (p.code.text(), p.count, p.age_secs)).collect()
     }
 
     #[test]
@@ -463,10 +408,14 @@ mod tests {
         let (world, mut onsets) = (World::one_zone(3), Onsets::default());
         let mut ages = |secs, differs: bool| {
             let clocks = differs.then(|| ("a:1".to_owned(), -90)).into_iter().collect();
-            let mut health =
-                of(&world.view(), &Found::new(), &Masters { clocks, ..Masters::default() });
+            let mut health = of(
+                &world.view(),
+                &Found::new(),
+                &Masters { clocks, ..Masters::default() },
+                &Known::default(),
+            );
             onsets.date(&mut health.problems, Duration::from_secs(secs));
-            health.problems.iter().find(|it| it.code == "MASTER_CLOCK")?.age_secs
+            health.problems.iter().find(|it| it.code == Code::MasterClock)?.age_secs
         };
         let seen = [ages(10, true), ages(70, true), ages(80, false), ages(90, true)];
         assert_eq!(seen, [Some(0), Some(60), None, Some(0)]);
@@ -508,28 +457,9 @@ mod tests {
             unscanned: vec!["vol1".into()],
         };
         let (world, known) = (World::one_zone(3), Known { outages, ..Known::default() });
-        let health = with(&world.view(), &Found::new(), &Masters::default(), &known);
-        let codes: Vec<_> = health.problems.iter().map(|it| it.code).collect();
+        let health = of(&world.view(), &Found::new(), &Masters::default(), &known);
+        let codes: Vec<_> = health.problems.iter().map(|it| it.code.text()).collect();
         assert_eq!(codes, ["FLASH_NODE_DOWN", "FLASH_GROUP_DOWN", "LC_NODE_DOWN"]);
-    }
-
-    #[test]
-    fn every_code_can_be_muted() {
-        let source = [
-            include_str!("health.rs").split("mod tests").next().unwrap(),
-            include_str!("health/masters.rs"),
-            include_str!("health/nodes.rs"),
-            include_str!("health/probes.rs"),
-            include_str!("health/scrub.rs"),
-            include_str!("health/services.rs"),
-            include_str!("health/volumes.rs"),
-        ]
-        .concat();
-        let quoted = source.split('"').skip(1).step_by(2);
-        let is_code = |word: &&str| {
-            word.contains('_') && word.chars().all(|c| c == '_' || c.is_ascii_uppercase())
-        };
-        assert!(quoted.filter(is_code).all(|code| super::codes().contains(&code)));
     }
 
     #[test]

@@ -5,6 +5,7 @@
 use super::conditions::{Condition, Conditions, DOWN};
 use crate::plan::cluster::Cluster;
 use crate::plan::maintenance::is_in_maintenance;
+use crate::view::health_code::Code;
 use crate::view::incident::Incident;
 use crate::view::units::age;
 use crate::wire::reply::abridged;
@@ -51,7 +52,8 @@ impl OpenIncident {
     /// Only outages are told apart, by their nodes.
     fn is(&self, incident: &Incident) -> bool {
         self.code == incident.code
-            && (self.code != "NODE_DOWN" || self.nodes.iter().any(|it| incident.nodes.contains(it)))
+            && (self.code != Code::NodeDown.text()
+                || self.nodes.iter().any(|it| incident.nodes.contains(it)))
     }
 }
 

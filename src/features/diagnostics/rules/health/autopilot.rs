@@ -1,9 +1,10 @@
 //! What the autopilot does, would do if it were on, and needs an operator for.
 
-use super::{Cases, Severity, Symptom};
+use super::{Case, Cases, Severity, Subject, Symptom};
 use crate::model::{Autopilot, Brake, Duty, DutyMode};
 use crate::plan::autopilot::{Progress, Status, explain};
 use crate::plan::waits::Reason;
+use crate::view::health_code::Code;
 use crate::view::units::count;
 
 pub(super) fn problems(record: &Autopilot, status: &Status) -> [Option<Symptom>; 3] {
@@ -13,7 +14,7 @@ pub(super) fn problems(record: &Autopilot, status: &Status) -> [Option<Symptom>;
     for (addr, outage) in record.outages.iter().filter(|_| record.mode(Duty::Heal) == DutyMode::On)
     {
         if let Some(brake) = outage.brake.filter(|it| *it != Brake::Maintenance) {
-            held.add(addr, None);
+            held.add(Case::node(addr));
             causes.push(explain(brake));
         }
     }
@@ -26,13 +27,14 @@ pub(super) fn problems(record: &Autopilot, status: &Status) -> [Option<Symptom>;
             .iter()
             .filter(|it| it.0.needs_operator() && record.mode(*duty) == DutyMode::On);
         lasting.for_each(|(why, number)| {
-            blocked.add(
-                format!("{}: {} ({})", duty.text(), count(*number, "partition"), why.text()),
-                None,
-            )
+            blocked.add(Case::of(Subject::Duty(*duty)).with(format!(
+                ": {} ({})",
+                count(*number, "partition"),
+                why.text()
+            )))
         });
         if record.mode(*duty) == DutyMode::Advise && !it.next.is_empty() {
-            advised.add(duty.text(), None);
+            advised.add(Case::of(Subject::Duty(*duty)));
         }
     }
     let way_out = format!(
@@ -40,10 +42,10 @@ pub(super) fn problems(record: &Autopilot, status: &Status) -> [Option<Symptom>;
         causes.join("; ")
     );
     [
-        held.problem("AUTOPILOT_HELD", Severity::Warning, "unreachable nodes that the autopilot does not heal", way_out),
-        blocked.problem("AUTOPILOT_BLOCKED", Severity::Warning, "work that the autopilot cannot do", "for one partition: cfs-master ctl why data-partition ID"),
+        held.problem(Code::AutopilotHeld, Severity::Warning, "unreachable nodes that the autopilot does not heal", way_out),
+        blocked.problem(Code::AutopilotBlocked, Severity::Warning, "work that the autopilot cannot do", "for one partition: cfs-master ctl why data-partition ID"),
         advised.problem(
-            "AUTOPILOT_ADVICE",
+            Code::AutopilotAdvice,
             Severity::Warning,
             "autopilot duties that have work but only advise",
             "preview it: cfs-master ctl autopilot plan; enable it: cfs-master ctl autopilot set DUTY on",

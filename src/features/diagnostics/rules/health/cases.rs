@@ -2,41 +2,119 @@
 
 use super::{Problem, Severity, volume_name};
 use crate::ids::VolumeId;
-use crate::model::PartitionKey;
+use crate::model::{Duty, PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
+use crate::view::health_code::Code;
 use crate::wire::reply::printable;
-use std::fmt::Display;
+use std::fmt::{self, Display};
 use std::time::Duration;
 
 /// Names of a problem that are shown.
 const NAMED_MAX: usize = 10;
 
-#[derive(Clone)]
-pub(super) enum Name {
-    /// It begins with the thing itself. Figures follow in parentheses.
-    Text(String),
-    /// There may be a million, so they are not formatted.
-    Partition(PartitionKey, VolumeId),
+/// What a case is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Subject {
+    /// A storage or flash node.
+    Node(String),
+    Master(String),
+    Disk {
+        node: String,
+        path: String,
+    },
+    Partition(PartitionKey),
+    Volume(String),
+    Move(u64),
+    Duty(Duty),
+    /// It has no page of its own.
+    Other(String),
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Node(name) | Self::Master(name) | Self::Volume(name) | Self::Other(name) => {
+                f.write_str(name)
+            }
+            Self::Disk { node, path } => write!(f, "{node} {path}"),
+            Self::Partition((PartitionKind::Data, id)) => write!(f, "partition {id}"),
+            Self::Partition((PartitionKind::Meta, id)) => write!(f, "meta partition {id}"),
+            Self::Move(number) => write!(f, "{number}"),
+            Self::Duty(duty) => f.write_str(duty.text()),
+        }
+    }
 }
 
 #[derive(Clone)]
 pub(super) struct Case {
-    pub name: Name,
+    pub subject: Subject,
+    /// Follows the subject in the case's name.
+    pub detail: String,
+    /// That of a partition which is named with its volume. There may be a million, so they are not formatted.
+    pub volume: Option<VolumeId>,
     pub age: Option<Duration>,
     /// An incident covers it.
     pub is_explained: bool,
 }
 
 impl Case {
-    /// Without its figures. Empty for a partition.
-    pub fn thing(&self) -> &str {
-        let Name::Text(text) = &self.name else { return "" };
-        text.rsplit_once(" (").filter(|_| text.ends_with(')')).map_or(text, |it| it.0)
+    pub fn of(subject: Subject) -> Self {
+        Self { subject, detail: String::new(), volume: None, age: None, is_explained: false }
     }
 
-    /// A word of [`Self::thing`].
-    pub fn word(&self, at: usize) -> &str {
-        self.thing().split(' ').nth(at).unwrap_or_default().trim_end_matches(':')
+    pub fn node(addr: impl Display) -> Self {
+        Self::of(Subject::Node(addr.to_string()))
+    }
+
+    pub fn master(addr: impl Display) -> Self {
+        Self::of(Subject::Master(addr.to_string()))
+    }
+
+    pub fn disk(node: &str, path: &str) -> Self {
+        Self::of(Subject::Disk { node: node.to_owned(), path: path.to_owned() })
+    }
+
+    pub fn volume(name: impl Display) -> Self {
+        Self::of(Subject::Volume(name.to_string()))
+    }
+
+    pub fn other(name: impl Display) -> Self {
+        Self::of(Subject::Other(name.to_string()))
+    }
+
+    pub fn partition(key: PartitionKey, volume: VolumeId) -> Self {
+        Self { volume: Some(volume), ..Self::of(Subject::Partition(key)) }
+    }
+
+    /// Something that was found in a partition.
+    pub fn finding(key: PartitionKey, text: impl Display) -> Self {
+        Self::of(Subject::Partition(key)).with(format!(": {text}"))
+    }
+
+    pub fn with(self, detail: String) -> Self {
+        Self { detail, ..self }
+    }
+
+    pub fn aged(self, age: impl Into<Option<Duration>>) -> Self {
+        Self { age: age.into(), ..self }
+    }
+
+    /// The address of its node or master, or the name of its volume. Empty for other subjects.
+    pub fn owner(&self) -> &str {
+        match &self.subject {
+            Subject::Node(name) | Subject::Master(name) | Subject::Volume(name) => name,
+            Subject::Disk { node, .. } => node,
+            _ => "",
+        }
+    }
+
+    pub fn name(&self, cluster: &Cluster<'_>) -> String {
+        match (&self.subject, self.volume) {
+            (Subject::Partition((kind, id)), Some(volume)) => {
+                format!("{} {id} of {}", kind.text(), volume_name(cluster, volume))
+            }
+            (subject, _) => format!("{subject}{}", self.detail),
+        }
     }
 }
 
@@ -44,23 +122,17 @@ impl Case {
 pub(super) struct Cases(Vec<Case>);
 
 impl Cases {
-    pub fn of(names: impl Iterator<Item = impl Display>) -> Self {
-        let mut cases = Self::default();
-        names.for_each(|name| cases.add(name, None));
-        cases
+    pub fn of(cases: impl IntoIterator<Item = Case>) -> Self {
+        Self(Vec::from_iter(cases))
     }
 
-    pub fn add(&mut self, name: impl Display, age: Option<Duration>) {
-        self.push(Name::Text(name.to_string()), age);
-    }
-
-    pub fn push(&mut self, name: Name, age: Option<Duration>) {
-        self.0.push(Case { name, age, is_explained: false });
+    pub fn add(&mut self, case: Case) {
+        self.0.push(case);
     }
 
     pub fn problem(
         self,
-        code: &'static str,
+        code: Code,
         severity: Severity,
         what: &'static str,
         help: impl Into<String>,
@@ -77,7 +149,7 @@ impl Cases {
 
 #[derive(Clone)]
 pub(crate) struct Symptom {
-    pub(super) code: &'static str,
+    pub(super) code: Code,
     pub(super) severity: Severity,
     what: &'static str,
     pub(super) help: String,
@@ -86,18 +158,14 @@ pub(crate) struct Symptom {
 
 impl Symptom {
     pub(super) fn problem(&self, cluster: &Cluster<'_>) -> Problem {
-        let name = |it: &Case| match &it.name {
-            Name::Text(text) => printable(text),
-            Name::Partition((kind, id), volume) => {
-                printable(&format!("{} {id} of {}", kind.text(), volume_name(cluster, *volume)))
-            }
-        };
+        let named = || self.cases.iter().take(NAMED_MAX);
         Problem {
             code: self.code,
             severity: self.severity,
             what: self.what,
             count: self.cases.len(),
-            names: self.cases.iter().take(NAMED_MAX).map(name).collect(),
+            names: named().map(|it| printable(&it.name(cluster))).collect(),
+            subjects: named().map(|it| it.subject.clone()).collect(),
             age_secs: self.cases.iter().filter_map(|it| it.age).max().map(|it| it.as_secs()),
             help: self.help.clone(),
         }

@@ -1,14 +1,14 @@
 //! A cluster whose data nodes have all just started. Its replicas are not lost, only not loaded yet.
 
-use super::{Cases, Severity, Symptom};
+use super::{Case, Cases, Severity, Symptom};
 use crate::features::diagnostics::rules::stops::has_loaded;
 use crate::limits::NODE_LOADS_WITHIN;
 use crate::model::PartitionKind;
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::view::health_code::Code;
 use std::time::Duration;
 
-pub(super) const CODE: &str = "CLUSTER_STARTING";
 /// Running nodes have reported to a new leader by then.
 const REPORTED_WITHIN: Duration = Duration::from_secs(5);
 const HELP: &str = "start the nodes that are still down, and wait until they have loaded their partitions: cfs-master ctl node list";
@@ -16,10 +16,12 @@ const HELP_WHEN_LOADED: &str =
     "wait for the elections; if this persists, check the nodes' raft ports";
 
 /// The problems of a cluster whose nodes do not report.
-pub(super) fn is_effect(code: &str) -> bool {
-    ["NODE_DOWN", "PARTITION_", "VOLUME_NO_WRITES", "NEW_LEADER", "PROBES_PENDING"]
-        .iter()
-        .any(|it| code.starts_with(it))
+pub(super) fn is_effect(code: Code) -> bool {
+    code.is_of_partitions()
+        || matches!(
+            code,
+            Code::NodeDown | Code::VolumeNoWrites | Code::NewLeader | Code::ProbesPending
+        )
 }
 
 /// While the cluster is starting, says so and withholds all advice to recover.
@@ -27,12 +29,12 @@ pub(super) fn explain(cluster: &Cluster<'_>, all: &mut Vec<Symptom>) {
     let loaded =
         || cluster.nodes().filter(|(kind, addr, _)| has_loaded(cluster, *kind, addr)).count();
     let is_unavailable = |it: &Symptom| match it.code {
-        "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" | "PARTITION_NO_WRITES" => true,
-        "NEW_LEADER" => {
+        Code::PartitionNoMajority | Code::PartitionNoLeader | Code::PartitionNoWrites => true,
+        Code::NewLeader => {
             cluster.reports.age(cluster.now) >= REPORTED_WITHIN
                 && loaded() < cluster.nodes().count()
         }
-        "REPLICA_LOST" => cluster.reports.age(cluster.now) < NODE_LOADS_WITHIN,
+        Code::ReplicaLost => cluster.reports.age(cluster.now) < NODE_LOADS_WITHIN,
         _ => false,
     };
     // Waiting does not help a replica that is stuck, or a partition that has worked since the start.
@@ -49,14 +51,14 @@ pub(super) fn explain(cluster: &Cluster<'_>, all: &mut Vec<Symptom>) {
     {
         return;
     }
-    all.retain(|it| it.code != "REPLICA_LOST");
+    all.retain(|it| it.code != Code::ReplicaLost);
     let help = if loaded() < cluster.nodes().count() { HELP } else { HELP_WHEN_LOADED };
     all.iter_mut().filter(|it| is_effect(it.code)).for_each(|it| it.help = help.to_owned());
     let progress = format!("{} of {} storage nodes loaded", loaded(), cluster.nodes().count());
     all.splice(
         ..0,
-        Cases::of([progress].iter()).problem(
-            CODE,
+        Cases::of([Case::other(progress)]).problem(
+            Code::ClusterStarting,
             Severity::Warning,
             "the cluster is starting",
             help,

@@ -8,13 +8,13 @@ mod room;
 mod tests;
 mod unsteady;
 
-use super::Severity;
 use super::cases::{Case, Symptom};
-use super::cold_start;
+use super::{Severity, cold_start};
 use crate::plan::autopilot::Status;
 use crate::plan::cluster::Cluster;
 use crate::plan::forecast::Forecast;
 use crate::plan::partition::Found;
+use crate::view::health_code::Code;
 use crate::view::incident::Incident;
 use crate::view::masters::MasterView;
 use crate::wire::reply::printable;
@@ -45,17 +45,19 @@ struct Triage<'a> {
 /// The worst first.
 pub(crate) fn of(cx: Context<'_>, symptoms: Vec<Symptom>) -> Vec<Incident> {
     let mut it = Triage { cx, symptoms, incidents: Vec::new() };
-    it.plain("MASTER_STANDBY", |code, _| cold_start::is_effect(code) || code == cold_start::CODE);
+    it.plain(Code::MasterStandby, |code, _| {
+        cold_start::is_effect(code) || code == Code::ClusterStarting
+    });
     // The records may name hosts that partitions have left, so their losses are not known to be real.
-    it.plain("RESTORED", |code, _| code.starts_with("PARTITION_") || code == "VOLUME_NO_WRITES");
-    if it.cases(cold_start::CODE).next().is_some() {
-        it.plain(cold_start::CODE, |code, _| {
-            cold_start::is_effect(code) || code.starts_with("AUTOPILOT_")
+    it.plain(Code::Restored, |code, _| code.is_of_partitions() || code == Code::VolumeNoWrites);
+    if it.cases(Code::ClusterStarting).next().is_some() {
+        it.plain(Code::ClusterStarting, |code, _| {
+            cold_start::is_effect(code) || code.is_of_autopilot()
         });
     }
-    let outsiders = it.things("MASTER_NOT_JOINED");
-    it.plain("MASTER_NOT_JOINED", |code, case| {
-        code == "MASTER_DOWN" && outsiders.iter().any(|it| it == case.thing())
+    let outsiders = it.subjects(Code::MasterNotJoined);
+    it.plain(Code::MasterNotJoined, |code, case| {
+        code == Code::MasterDown && outsiders.iter().any(|it| it == case.owner())
     });
     it.nodes_down();
     it.broken_disks();
@@ -91,7 +93,7 @@ fn capitalized(text: &str) -> String {
 
 impl Triage<'_> {
     /// Those that no incident explains yet.
-    fn cases<'s>(&'s self, code: &'s str) -> impl Iterator<Item = &'s Case> {
+    fn cases(&self, code: Code) -> impl Iterator<Item = &Case> {
         self.symptoms
             .iter()
             .filter(move |it| it.code == code)
@@ -99,12 +101,16 @@ impl Triage<'_> {
             .filter(|it| !it.is_explained)
     }
 
-    fn things(&self, code: &str) -> Vec<String> {
-        self.cases(code).map(|it| it.thing().to_owned()).collect()
+    fn subjects(&self, code: Code) -> Vec<String> {
+        self.cases(code).map(|it| it.subject.to_string()).collect()
+    }
+
+    fn names(&self, code: Code) -> Vec<String> {
+        self.cases(code).map(|it| it.name(&self.cx.cluster)).collect()
     }
 
     /// Adds an incident. It explains all cases of its code, and those for which `explains` holds.
-    fn add(&mut self, code: &str, mut incident: Incident, explains: impl Fn(&str, &Case) -> bool) {
+    fn add(&mut self, code: Code, mut incident: Incident, explains: impl Fn(Code, &Case) -> bool) {
         let mut severity = Severity::Warning;
         for symptom in &mut self.symptoms {
             let explained = symptom
@@ -113,7 +119,7 @@ impl Triage<'_> {
                 .filter(|it| symptom.code == code || explains(symptom.code, it));
             if explained.map(|it| it.is_explained = true).count() > 0 {
                 severity = severity.min(symptom.severity);
-                incident.symptoms.extend((symptom.code != code).then(|| symptom.code.to_owned()));
+                incident.symptoms.extend((symptom.code != code).then(|| symptom.code.to_string()));
             }
         }
         for text in
@@ -125,7 +131,7 @@ impl Triage<'_> {
         incident.nodes.truncate(NAMED_MAX);
         let command = incident.command.replace(char::is_control, "?");
         self.incidents.push(Incident {
-            code: code.into(),
+            code: code.to_string(),
             severity: severity.word().into(),
             command,
             ..incident
@@ -133,7 +139,7 @@ impl Triage<'_> {
     }
 
     /// Tells a problem in its own words.
-    fn plain(&mut self, code: &str, explains: impl Fn(&str, &Case) -> bool) {
+    fn plain(&mut self, code: Code, explains: impl Fn(Code, &Case) -> bool) {
         let Some(symptom) = self.symptoms.iter().find(|it| it.code == code && !it.cases.is_empty())
         else {
             return;
@@ -161,7 +167,7 @@ impl Triage<'_> {
     }
 
     fn masters_down(&mut self) {
-        let down = self.things("MASTER_DOWN");
+        let down = self.subjects(Code::MasterDown);
         if down.is_empty() {
             return;
         }
@@ -176,43 +182,46 @@ impl Triage<'_> {
             action: "start it. If its store is lost, replace it (docs/operating/masters.md)".into(),
             ..Incident::default()
         };
-        self.add("MASTER_DOWN", incident, |code, it| {
-            code == "MASTER_VERSION" && down.iter().any(|addr| addr == it.word(0))
+        self.add(Code::MasterDown, incident, |code, it| {
+            code == Code::MasterVersion && down.iter().any(|addr| addr == it.owner())
         });
     }
 }
 
 /// Empty where the problem's own words say it.
-fn effect_of(code: &str) -> &'static str {
+fn effect_of(code: Code) -> &'static str {
     match code {
-        "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" | "PARTITION_NO_WRITES" => {
+        Code::PartitionNoMajority | Code::PartitionNoLeader | Code::PartitionNoWrites => {
             "reads and writes of their files stall"
         }
-        "VOLUME_NO_WRITES" | "VOLUME_FULL" => "clients cannot write new data",
-        "MASTER_DISK_FULL" => "none on clients so far. A master exits when its disk is full",
-        "PARTITION_SHORT" | "VOLUME_ZONES" | "ZONE_NAMES" => {
+        Code::VolumeNoWrites | Code::VolumeFull => "clients cannot write new data",
+        Code::MasterDiskFull => "none on clients so far. A master exits when its disk is full",
+        Code::PartitionShort | Code::VolumeZones | Code::ZoneNames => {
             "fewer failures are tolerated than intended"
         }
-        cold_start::CODE => {
+        Code::ClusterStarting => {
             "reads and writes can stall or fail in partitions that are not loaded yet"
         }
-        "POWER_LOSS" => "files that were written in that time may have old bytes, or be missing",
-        "PROBES_PENDING" => "after a power cut, overwrites may be acknowledged and dropped",
-        "NEW_LEADER" => "unknown until the nodes have reported",
-        "LEADER_OVERLOADED" => "clients keep their partitions, and learn of changes late",
-        "MASTER_NOT_JOINED" => "they do not vote, and clients use the other masters",
-        "VOLUME_OLD_CLIENT" => "what these clients write is lost, although fsync succeeds",
-        "DATA_CORRUPT" => "reads of these extents may return wrong bytes",
-        "META_REPLICAS_DIFFER" => "files may vanish or change while the wrong replica leads",
-        "META_RANGE_OVERRUN" => "files with these inode numbers may be unreadable or mixed up",
-        "FLASH_NODE_DOWN" | "FLASH_GROUP_DOWN" => "more reads miss the cache",
-        "LC_NODE_DOWN" => "files neither expire nor change their storage class",
-        "CERTIFICATE_EXPIRED" => "clients that verify it cannot connect",
-        "RESTORED" => {
+        Code::PowerLoss => "files that were written in that time may have old bytes, or be missing",
+        Code::ProbesPending => "after a power cut, overwrites may be acknowledged and dropped",
+        Code::NewLeader => "unknown until the nodes have reported",
+        Code::LeaderOverloaded => "clients keep their partitions, and learn of changes late",
+        Code::MasterNotJoined => "they do not vote, and clients use the other masters",
+        Code::VolumeOldClient => "what these clients write is lost, although fsync succeeds",
+        Code::DataCorrupt => "reads of these extents may return wrong bytes",
+        Code::MetaReplicasDiffer => "files may vanish or change while the wrong replica leads",
+        Code::MetaRangeOverrun => "files with these inode numbers may be unreadable or mixed up",
+        Code::FlashNodeDown | Code::FlashGroupDown => "more reads miss the cache",
+        Code::LcNodeDown => "files neither expire nor change their storage class",
+        Code::CertificateExpired => "clients that verify it cannot connect",
+        Code::Restored => {
             "running mounts keep working; volumes that have changed since the backup cannot be mounted"
         }
-        "REPLICA_UNRECORDED" | "MASTER_STANDBY" | "NODE_WRONG_ID" | "NODE_FROZEN"
-        | "MOVE_WAITS" => "",
+        Code::ReplicaUnrecorded
+        | Code::MasterStandby
+        | Code::NodeWrongId
+        | Code::NodeFrozen
+        | Code::MoveWaits => "",
         _ => "none on clients so far",
     }
 }

@@ -1,9 +1,10 @@
 //! What is wrong with the masters themselves.
 
-use super::{Cases, Known, Masters, Severity, Symptom};
+use super::{Case, Cases, Known, Masters, Severity, Symptom};
 use crate::features::diagnostics::rules::age;
 use crate::plan::cluster::Cluster;
 use crate::plan::safeguards::Disk;
+use crate::view::health_code::Code;
 use crate::view::units::size;
 use std::collections::BTreeMap;
 
@@ -11,22 +12,23 @@ use std::collections::BTreeMap;
 const CERTIFICATE_NOTICE_SECS: i64 = 14 * 86_400;
 
 pub(super) fn problems(others: &Masters) -> [Option<Symptom>; 3] {
-    let clocks = others.clocks.iter().map(|(addr, by)| format!("{addr} by {by:+} s"));
+    let clocks =
+        others.clocks.iter().map(|(addr, by)| Case::master(addr).with(format!(" by {by:+} s")));
     [
-        Cases::of(others.silent.iter()).problem(
-            "MASTER_DOWN",
+        Cases::of(others.silent.iter().map(Case::master)).problem(
+            Code::MasterDown,
             Severity::Warning,
             "masters that the leader cannot reach",
             "start them, or replace them",
         ),
         Cases::of(clocks).problem(
-            "MASTER_CLOCK",
+            Code::MasterClock,
             Severity::Warning,
             "masters whose clock differs from the leader's",
             "synchronize the clocks of all masters, for example with NTP",
         ),
-        Cases::of(others.old.iter()).problem(
-            "MASTER_VERSION",
+        Cases::of(others.old.iter().map(|(addr, why)| Case::master(addr).with(format!(" {why}")))).problem(
+            Code::MasterVersion,
             Severity::Warning,
             "masters that are older than the group or block its upgrade, which can disable verified moves and raft port authentication",
             "upgrade and start them, or remove them",
@@ -46,43 +48,43 @@ pub(super) fn safeguards(cluster: &Cluster<'_>, known: &Known) -> [Option<Sympto
             });
             let error =
                 if it.error.is_empty() { String::new() } else { format!(" ({})", it.error) };
-            backups.add(format!("{addr} {last}{error}"), None);
+            backups.add(Case::master(addr).with(format!(" {last}{error}")));
         }
         match own.certificate_ends {
             Some(end) if end <= cluster.wall_secs => {
-                expired.add(format!("{addr} {} ago", since(end)), None)
+                expired.add(Case::master(addr).with(format!(" {} ago", since(end))))
             }
             Some(end) if end - cluster.wall_secs <= CERTIFICATE_NOTICE_SECS => {
-                expiring.add(format!("{addr} in {}", since(end)), None)
+                expiring.add(Case::master(addr).with(format!(" in {}", since(end))))
             }
             _ => {}
         }
-        own.other_name
-            .iter()
-            .for_each(|name| names.add(format!("{addr} has metadata of cluster {name:?}"), None));
+        own.other_name.iter().for_each(|name| {
+            names.add(Case::master(addr).with(format!(" has metadata of cluster {name:?}")))
+        });
     }
     let renew = "replace the tlsCert and tlsKey files, or the tlsCa file: the master reloads them automatically";
     [
         backups.problem(
-            "BACKUP_OLD",
+            Code::BackupOld,
             Severity::Warning,
             "masters whose backups fail or are overdue",
             "fix their backupDir; until then, back up manually: cfs-master backup FILE",
         ),
         expired.problem(
-            "CERTIFICATE_EXPIRED",
+            Code::CertificateExpired,
             Severity::Error,
             "masters whose certificate has expired",
             renew,
         ),
         expiring.problem(
-            "CERTIFICATE_EXPIRES",
+            Code::CertificateExpires,
             Severity::Warning,
             "masters whose certificate expires soon",
             renew,
         ),
         names.problem(
-            "CLUSTER_NAME",
+            Code::ClusterName,
             Severity::Warning,
             "masters whose clusterName does not match their stored metadata",
             "correct clusterName in their configuration, and restart them",
@@ -91,8 +93,8 @@ pub(super) fn safeguards(cluster: &Cluster<'_>, known: &Known) -> [Option<Sympto
 }
 
 pub(crate) fn not_joined(addrs: &[String]) -> Option<Symptom> {
-    Cases::of(addrs.iter()).problem(
-        "MASTER_NOT_JOINED",
+    Cases::of(addrs.iter().map(Case::master)).problem(
+        Code::MasterNotJoined,
         Severity::Warning,
         "masters that run with empty directories and are not members",
         "remove them if cfs-master ctl master list has them, then add them: cfs-master ctl master add ID ADDR",
@@ -101,8 +103,11 @@ pub(crate) fn not_joined(addrs: &[String]) -> Option<Symptom> {
 
 pub(crate) fn master_disks(disks: &BTreeMap<String, Disk>) -> Option<Symptom> {
     let low = disks.iter().filter(|(_, it)| it.is_low());
-    Cases::of(low.map(|(addr, it)| format!("{addr} {} ({} free)", it.path, size(it.free)))).problem(
-        "MASTER_DISK_FULL",
+    Cases::of(low.map(|(addr, it)| {
+        Case::master(addr).with(format!(" {} ({} free)", it.path, size(it.free)))
+    }))
+    .problem(
+        Code::MasterDiskFull,
         Severity::Warning,
         "masters whose disk is nearly full",
         "free space there, but delete nothing in walDir or storeDir (docs/operating/full.md)",

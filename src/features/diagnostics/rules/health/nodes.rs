@@ -1,12 +1,12 @@
 //! What is wrong with storage nodes, their disks and what they hold.
 
-use super::{Cases, Known, Maintained, NEARLY_FULL_PERCENT, Severity, Symptom};
+use super::{Case, Cases, Known, Maintained, NEARLY_FULL_PERCENT, Severity, Symptom};
 use crate::limits::{IDS_LEFT_OUT, NODE_TIMEOUT};
 use crate::model::{DataNode, DecommissionStatus, Duty, PartitionKind};
 use crate::plan::adoption::with_wrong_id;
 use crate::plan::autopilot::record_of;
 use crate::plan::broken::faults_on;
-use crate::plan::capability::{self, MOVES};
+use crate::plan::capability::MOVES;
 use crate::plan::capacity::is_full;
 use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::Site;
@@ -17,6 +17,7 @@ use crate::plan::partition::{Found, Partition, is_lost};
 use crate::plan::strays::Stray;
 use crate::plan::unrecorded::{counter_of, unrecorded};
 use crate::plan::volume::may_be_removed;
+use crate::view::health_code::Code;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -39,14 +40,14 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             continue;
         }
         if liveness == Liveness::Inactive {
-            silent.add(&node.addr, age(report.heard_at));
+            silent.add(Case::node(&node.addr).aged(age(report.heard_at)));
             let is_empty = cluster.state.data_partition_count_on(&node.addr) == 0;
             holds_any |= !is_empty;
             leaving += usize::from(is_leaving(node) && !is_empty);
             empty += usize::from(is_leaving(node) && is_empty);
         } else if report.heard_at.is_some() {
             if is_full(cluster, &Site::data(cluster, node)) {
-                full.add(&node.addr, None);
+                full.add(Case::node(&node.addr));
             }
             let disks = report
                 .disk_stats
@@ -57,17 +58,17 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             for (disk, used, total) in disks.chain(whole).filter(|(_, _, total)| *total > 0) {
                 let percent = u128::from(used) * 100 / u128::from(total);
                 if percent >= NEARLY_FULL_PERCENT.into() {
-                    filling.add(format!("{} {disk} ({percent} %)", node.addr), None);
+                    filling.add(Case::disk(&node.addr, disk).with(format!(" ({percent} %)")));
                 }
             }
             let secs = report.start_time.saturating_sub(report.heard_wall_secs);
             if secs > CLOCK_AHEAD_MAX {
-                ahead.add(format!("{} by {secs} s or more", node.addr), None);
+                ahead.add(Case::node(&node.addr).with(format!(" by {secs} s or more")));
             }
         }
         for disk in faults_on(cluster, node).into_keys() {
             has_broken_replicas |= on_disk(cluster.state, &node.addr, disk).next().is_some();
-            disks.add(format!("{} {disk}", node.addr), None);
+            disks.add(Case::disk(&node.addr, disk));
         }
     }
     for node in cluster.state.meta_nodes.values() {
@@ -76,10 +77,10 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             continue;
         }
         if liveness == Liveness::Inactive {
-            silent.add(&node.addr, age(report.heard_at));
+            silent.add(Case::node(&node.addr).aged(age(report.heard_at)));
             holds_any |= cluster.state.meta_partition_count_on(&node.addr) > 0;
         } else if report.heard_at.is_some() && is_full(cluster, &Site::meta(cluster, node)) {
-            full.add(&node.addr, None);
+            full.add(Case::node(&node.addr));
         }
     }
     let to_do = match (leaving, empty) {
@@ -90,9 +91,9 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
         (leaving, _) => format!("{leaving} of them are being decommissioned: cfs-master ctl status"),
     };
     [
-        silent.problem("NODE_DOWN", Severity::Warning, "unreachable storage nodes", to_do),
+        silent.problem(Code::NodeDown, Severity::Warning, "unreachable storage nodes", to_do),
         disks.problem(
-            "DISK_BROKEN",
+            Code::DiskBroken,
             Severity::Warning,
             "broken, lost or missing disks",
             match has_broken_replicas {
@@ -101,19 +102,19 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             },
         ),
         full.problem(
-            "NODE_FULL",
+            Code::NodeFull,
             Severity::Warning,
             "full storage nodes",
             "add nodes, or delete data",
         ),
         filling.problem(
-            "DISK_FULL",
+            Code::DiskFull,
             Severity::Warning,
             "disks that are full or nearly full",
             "add nodes, or delete data. If other disks have room: cfs-master ctl autopilot run space",
         ),
         ahead.problem(
-            "NODE_CLOCK",
+            Code::NodeClock,
             Severity::Warning,
             "storage nodes whose clock is ahead of the leader's",
             "synchronize their clocks, for example with NTP",
@@ -138,8 +139,8 @@ pub(super) fn frozen(cluster: &Cluster<'_>) -> Option<Symptom> {
         frozen.contains(*addr)
             && cluster.reports.liveness(*kind, addr, cluster.now) == Liveness::Inactive
     });
-    Cases::of(nodes.map(|(_, addr, _)| addr)).problem(
-        "NODE_FROZEN",
+    Cases::of(nodes.map(|(_, addr, _)| Case::node(addr))).problem(
+        Code::NodeFrozen,
         Severity::Warning,
         "storage nodes that accept connections but do not respond",
         "kill them (kill -9) and start them again. Do not resume them: a meta node would replay old requests, which can damage files",
@@ -151,10 +152,10 @@ pub(super) fn beyond_memory(cluster: &Cluster<'_>) -> Option<Symptom> {
     let over = cluster.state.meta_nodes.values().filter_map(|node| {
         let (report, liveness) = cluster.heard_meta_node(&node.addr);
         let is_over = liveness.is_active() && report.total > 0 && report.used > report.total;
-        is_over.then(|| format!("{} ({:.0} %)", node.addr, 100.0 * report.ratio()))
+        is_over.then(|| Case::node(&node.addr).with(format!(" ({:.0} %)", 100.0 * report.ratio())))
     });
     Cases::of(over).problem(
-        "NODE_OUT_OF_MEMORY",
+        Code::NodeOutOfMemory,
         Severity::Error,
         "meta nodes that use more than their configured memory",
         "stop creating files, and add meta nodes or memory (docs/operating/full.md)",
@@ -163,12 +164,13 @@ pub(super) fn beyond_memory(cluster: &Cluster<'_>) -> Option<Symptom> {
 
 pub(super) fn too_old(cluster: &Cluster<'_>) -> Option<Symptom> {
     let old = cluster.reports.old_nodes().iter().filter(|(_, it)| MOVES.is_missing_in(**it));
-    Cases::of(old.map(capability::describe)).problem(
-        "NODE_VERSION",
-        Severity::Warning,
-        "storage nodes that are too old, so their partitions cannot be healed or drained",
-        MOVES.refusal("them (docs/reference/node-releases.md)").to_string(),
-    )
+    Cases::of(old.map(|(addr, release)| Case::node(addr).with(format!(" ({release} or older)"))))
+        .problem(
+            Code::NodeVersion,
+            Severity::Warning,
+            "storage nodes that are too old, so their partitions cannot be healed or drained",
+            MOVES.refusal("them (docs/reference/node-releases.md)").to_string(),
+        )
 }
 
 /// Nodes and disks that are slow, and nodes that flap.
@@ -185,20 +187,20 @@ pub(super) fn unsteady(cluster: &Cluster<'_>) -> [Option<Symptom>; 3] {
         (slow.clone().filter(|it| it.disk.is_empty()), slow.filter(|it| !it.disk.is_empty()));
     let help = "check them; to steer clients away: cfs-master ctl autopilot set slow on";
     [
-        Cases::of(nodes).problem(
-            "NODE_SLOW",
+        Cases::of(nodes.map(|it| Case::node(&it.node))).problem(
+            Code::NodeSlow,
             Severity::Warning,
             "nodes that respond much more slowly than their peers",
             help,
         ),
-        Cases::of(disks).problem(
-            "DISK_SLOW",
+        Cases::of(disks.map(|it| Case::disk(&it.node, &it.disk))).problem(
+            Code::DiskSlow,
             Severity::Warning,
             "disks that are saturated by a load that their peers handle with ease",
             help,
         ),
-        Cases::of(cluster.reports.flapping().keys()).problem(
-            "NODE_FLAPPING",
+        Cases::of(cluster.reports.flapping().keys().map(Case::node)).problem(
+            Code::NodeFlapping,
             Severity::Warning,
             "nodes that keep going down",
             "find the cause, or drain them; for the times: cfs-master ctl events --about ADDR",
@@ -213,8 +215,8 @@ pub(super) fn twin_zones(cluster: &Cluster<'_>) -> Option<Symptom> {
     let is_used = |zone: &&str| cluster.nodes().any(|it| it.2 == *zone);
     let twins =
         zones.windows(2).filter(|it| compare(it[0], it[1]).is_eq() && it.iter().all(is_used));
-    Cases::of(twins.map(|it| it.join(" and "))).problem(
-        "ZONE_NAMES",
+    Cases::of(twins.map(|it| Case::other(it.join(" and ")))).problem(
+        Code::ZoneNames,
         Severity::Warning,
         "zones whose names differ only in case",
         "if they are one place, drain the misnamed nodes and add them again with the correct zoneName",
@@ -269,26 +271,26 @@ pub(super) fn replicas(
     }
     let held = cluster.reports.newcomers.held(cluster.now).map(|(_, addr)| addr);
     [
-        Cases::of(lost.iter().map(|(addr, count)| format!("{addr} ({count})"))).problem(
-            "REPLICA_LOST",
+        Cases::of(lost.iter().map(|(addr, count)| Case::node(addr).with(format!(" ({count})")))).problem(
+            Code::ReplicaLost,
             Severity::Warning,
             "running nodes with missing replicas",
             "unless the node is still loading them or has set them aside (docs/operating/failures.md), let the autopilot heal them, or rebuild them now: cfs-master ctl recover ADDR --yes",
         ),
-        Cases::of(strays.iter().map(|(volume, count)| format!("{volume} ({count})"))).problem(
-            "REPLICA_UNRECORDED",
+        Cases::of(strays.iter().map(|(volume, count)| Case::other(volume).with(format!(" ({count})")))).problem(
+            Code::ReplicaUnrecorded,
             Severity::Error,
             "volumes with replicas that are missing from the restored metadata and inaccessible to clients",
             "adopt or delete them: cfs-master ctl adopt",
         ),
-        Cases::of(held).problem(
-            "NODE_HELD",
+        Cases::of(held.map(Case::other)).problem(
+            Code::NodeHeld,
             Severity::Warning,
             "unknown nodes awaiting admission",
             "if a known node's address has changed, restore the old one; to admit a new node: cfs-master ctl admit ADDR",
         ),
-        Cases::of(with_wrong_id(cluster)).problem(
-            "NODE_WRONG_ID",
+        Cases::of(with_wrong_id(cluster).map(Case::node)).problem(
+            Code::NodeWrongId,
             Severity::Warning,
             "nodes whose id differs from the one in their raft groups",
             "restart them",

@@ -1,12 +1,12 @@
 //! What probes have found, and no report shows.
 
-use super::cases::Name;
-use super::{Cases, Severity, Symptom};
+use super::{Case, Cases, Severity, Symptom};
 use crate::go::Time;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::partition::{Found, Trouble, leader};
 use crate::plan::power_loss;
+use crate::view::health_code::Code;
 use crate::view::units::count;
 use crate::wire::reply::abridged;
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ pub(super) fn problems(cluster: &Cluster<'_>, found: &Found) -> [Option<Symptom>
         let Some(volume) = volume else { continue };
         let checked = found.get(&(kind, volume));
         if checked.and_then(|it| it.trouble_of(id)).is_none_or(|it| it.trouble == Trouble::Short) {
-            failing.push(Name::Partition(key, volume), age(failure.since));
+            failing.add(Case::partition(key, volume).aged(age(failure.since)));
         }
     }
     let mut by_node: BTreeMap<(&str, PartitionKind), (usize, Duration)> = BTreeMap::new();
@@ -34,26 +34,30 @@ pub(super) fn problems(cluster: &Cluster<'_>, found: &Found) -> [Option<Symptom>
     let mut stuck = Cases::default();
     for ((host, kind), (replicas, since)) in by_node {
         if cluster.reports.liveness(kind, host, cluster.now).is_active() {
-            stuck.add(format!("{host} ({})", count(replicas, "replica")), age(since));
+            stuck.add(
+                Case::node(host)
+                    .with(format!(" ({})", count(replicas, "replica")))
+                    .aged(age(since)),
+            );
         }
     }
     let unprobed = Some(cluster.reports.unprobed).filter(|it| *it > 0);
     [
         power_loss(cluster),
-        Cases::of(unprobed.map(|it| count(it, "partition")).into_iter()).problem(
-            "PROBES_PENDING",
+        Cases::of(unprobed.map(|it| Case::other(count(it, "partition")))).problem(
+            Code::ProbesPending,
             Severity::Warning,
             "restarts of most hosts that no probe has followed yet",
             "keep applications stopped until this ends: after a power cut, their writes may be dropped",
         ),
         failing.problem(
-            "PARTITION_NO_WRITES",
+            Code::PartitionNoWrites,
             Severity::Error,
             "partitions in which a probe's write fails",
             "for the cause: cfs-master ctl why data-partition ID, or meta-partition ID",
         ),
         stuck.problem(
-            "REPLICA_STUCK",
+            Code::ReplicaStuck,
             Severity::Warning,
             "nodes with replicas that take no part in raft",
             "check that the nodes reach each other's raft ports; after a power cut, see docs/operating/power.md",
@@ -73,8 +77,8 @@ fn power_loss(cluster: &Cluster<'_>) -> Option<Symptom> {
     let (since, until) = (loss.since.map(Time::of_secs), Time::of_secs(loss.until));
     let window = since.map_or(format!("until {until}"), |since| format!("from {since} to {until}"));
     let since = since.map_or("TIME".to_owned(), |it| it.to_string());
-    Cases::of([format!("{window} (raft logs of {logs})")].iter()).problem(
-        "POWER_LOSS",
+    Cases::of([Case::other(window).with(format!(" (raft logs of {logs})"))]).problem(
+        Code::PowerLoss,
         Severity::Warning,
         "power cut that may have cost acknowledged writes",
         format!("check the files that this lists, then mute the code (docs/operating/power.md): cfs-master ctl files --at-risk-since {since}"),

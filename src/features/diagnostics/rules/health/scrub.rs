@@ -1,12 +1,14 @@
 //! What the scrubber has found, and what it has not looked at.
 
-use super::{Cases, Severity, Symptom};
+use super::{Case, Cases, Severity, Symptom};
 use crate::model::FindingKind;
+use crate::model::PartitionKind::{Data, Meta};
 use crate::model::own::overdue::Cause;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
 use crate::plan::meta_partition::overrun;
 use crate::plan::{meta_scrub, overdue};
+use crate::view::health_code::Code;
 use std::time::Duration;
 
 /// A scrub that has been due for longer is named.
@@ -26,18 +28,18 @@ pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 7] {
                 (_, FindingKind::Differs) => &mut unclear,
                 (_, FindingKind::Missing) => &mut absent,
             };
-            cases.add(format!("partition {id}: {}", describe(finding)), Some(age(damage.since)));
+            cases.add(Case::finding((Data, *id), describe(finding)).aged(age(damage.since)));
         }
     }
     for (id, due) in overdue::waiting(cluster.state) {
         if age(due.since) > OVERDUE_AFTER && due.cause != Cause::Copied {
             let why = if due.cause == Cause::Skipped { "skipped" } else { "a host has restarted" };
-            overdue.add(format!("partition {id}: {why}"), Some(age(due.since)));
+            overdue.add(Case::finding((Data, id), why).aged(age(due.since)));
         }
     }
     let mut corrupt = Cases::default();
     for (id, it) in cluster.state.scrubber().corrupt.iter() {
-        corrupt.add(format!("partition {id}: {it}"), Some(age(it.since)));
+        corrupt.add(Case::finding((Data, id), it).aged(age(it.since)));
     }
     let mut meta = Cases::default();
     let scrubbed = meta_scrub::findings(cluster.state, &cluster.state.scrubber().meta, None);
@@ -49,54 +51,56 @@ pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 7] {
                 [] => "it is unclear which is correct".to_owned(),
                 hosts => format!("wrong: {}", hosts.join(", ")),
             };
-            meta.add(format!("meta partition {id}: {}; {wrong}", it.text), Some(age(it.since)));
+            meta.add(
+                Case::finding((Meta, *id), format!("{}; {wrong}", it.text)).aged(age(it.since)),
+            );
         } else if let Some(it) = finding {
-            meta.add(format!("meta partition {id}: {}", it.text), Some(age(it.since)));
+            meta.add(Case::finding((Meta, *id), &it.text).aged(age(it.since)));
         }
         if let Some(inode) = overrun(cluster.reports, mp) {
-            let text = format!("meta partition {id}: inode {inode} is beyond its end {}", mp.end);
-            overruns.add(text, None);
+            let text = format!("inode {inode} is beyond its end {}", mp.end);
+            overruns.add(Case::finding((Meta, *id), text));
         }
     }
     [
         corrupt.problem(
-            "DATA_CORRUPT",
+            Code::DataCorrupt,
             Severity::Error,
             "extents that may have no correct replica",
             "list their files with cfs-master ctl files --findings, then restore or delete those",
         ),
         meta.problem(
-            "META_REPLICAS_DIFFER",
+            Code::MetaReplicasDiffer,
             Severity::Error,
             "meta partitions whose replicas differ",
             "the heal duty replaces a replica that is known to be wrong; otherwise remove the wrong one with --force. Then scrub again (docs/operating/scrub.md)",
         ),
         overruns.problem(
-            "META_RANGE_OVERRUN",
+            Code::MetaRangeOverrun,
             Severity::Error,
             "meta partitions that have given out inodes of the next partition",
             "files with those inode numbers may show another file's contents: restore them (docs/operating/scrub.md)",
         ),
         certain.problem(
-            "REPLICA_DAMAGED",
+            Code::ReplicaDamaged,
             Severity::Error,
             "extents with a damaged replica",
             "replace the replicas: cfs-master ctl scrub --repair. Until then their partitions take no appends or deletions",
         ),
         unclear.problem(
-            "REPLICAS_DIFFER",
+            Code::ReplicasDiffer,
             Severity::Error,
             "extents whose replicas differ, with no way to tell which is correct",
             "they are not repaired automatically: identify the correct replica, remove the others and add new ones (docs/operating/scrub.md)",
         ),
         absent.problem(
-            "EXTENTS_ABSENT",
+            Code::ExtentsAbsent,
             Severity::Warning,
             "extents of which a replica has lacked bytes for over an hour",
             "either a deletion is stuck or the replica has lost them; see docs/operating/scrub.md",
         ),
         overdue.problem(
-            "SCRUB_OVERDUE",
+            Code::ScrubOverdue,
             Severity::Warning,
             "data partitions whose scrub is overdue",
             "the master keeps retrying. A scrub needs all replicas up; after a large outage, raise its rate: cfs-master ctl scrub --scrub-mib N",

@@ -1,14 +1,14 @@
 //! Problems that affect the users of volumes.
 
-use super::{Cases, Known, NEARLY_FULL_PERCENT, Severity, Symptom, volume_name};
+use super::{Case, Cases, Known, NEARLY_FULL_PERCENT, Severity, Symptom, volume_name};
 use crate::limits::GIB;
 use crate::model::{PartitionKind, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::margin::Margins;
 use crate::plan::partition::Found;
 use crate::plan::volume::{Facts, used_bytes};
-use crate::plan::writes::refuses_old_clients;
-use crate::plan::writes::takes_new_data;
+use crate::plan::writes::{refuses_old_clients, takes_new_data};
+use crate::view::health_code::Code;
 use crate::wire::reply::abridged;
 
 /// Volumes that one line about the margins names.
@@ -35,10 +35,10 @@ pub(super) fn problems(
         let percent =
             used.checked_div(u128::from(volume.capacity) * u128::from(GIB)).unwrap_or_default();
         if facts.full || !facts.full_media.is_empty() {
-            full.add(name, None);
+            full.add(Case::volume(name));
             continue;
         } else if percent >= NEARLY_FULL_PERCENT.into() {
-            filling.add(format!("{name} ({percent} %)"), None);
+            filling.add(Case::volume(name).with(format!(" ({percent} %)")));
         }
         let has_none = |kind| {
             found.get(&(kind, volume.id)).is_some_and(|it| it.checked > 0 && it.take_writes == 0)
@@ -54,7 +54,7 @@ pub(super) fn problems(
             .get(&(PartitionKind::Meta, volume.id))
             .is_some_and(|it| !it.troubled.is_empty() || it.changed.is_empty());
         if is_settled && (lacks_data || (has_none(PartitionKind::Meta) && has_trouble)) {
-            stopped.add(name, None);
+            stopped.add(Case::volume(name));
         }
     }
     for (id, all) in &known.misplaced {
@@ -62,29 +62,22 @@ pub(super) fn problems(
         else {
             continue;
         };
-        misplaced.add(
-            format!(
-                "{} ({}, such as {} {first})",
-                volume_name(cluster, *id),
-                all.len(),
-                kind.text()
-            ),
-            None,
-        );
+        let detail = format!(" ({}, such as {} {first})", all.len(), kind.text());
+        misplaced.add(Case::volume(volume_name(cluster, *id)).with(detail));
     }
     let expand =
         "delete files, or raise the capacity: cfs-master ctl volume set NAME --capacity GIB";
     [
         stopped.problem(
-            "VOLUME_NO_WRITES",
+            Code::VolumeNoWrites,
             Severity::Error,
             "volumes without a writable partition",
             "appends need every replica of a partition to be up. For details, run: cfs-master ctl why volume NAME",
         ),
-        full.problem("VOLUME_FULL", Severity::Error, "volumes that are read-only because they or a storage class are full", expand),
-        filling.problem("VOLUME_NEARLY_FULL", Severity::Warning, "volumes near or above their capacity", expand),
+        full.problem(Code::VolumeFull, Severity::Error, "volumes that are read-only because they or a storage class are full", expand),
+        filling.problem(Code::VolumeNearlyFull, Severity::Warning, "volumes near or above their capacity", expand),
         misplaced.problem(
-            "VOLUME_ZONES",
+            Code::VolumeZones,
             Severity::Warning,
             "volumes with partitions in the wrong zones or in too few zones",
             "move them: cfs-master ctl autopilot run placement; to list them: cfs-master ctl why volume NAME",
@@ -124,12 +117,14 @@ pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -
 
 /// Data nodes refuse the packets of such clients, which do not tell the application. Each name begins with its volume.
 pub(crate) fn old_clients(cluster: &Cluster<'_>, names: &[String]) -> Option<Symptom> {
-    let volume = |name: &str| cluster.state.volume_by_name(name.split(' ').next()?);
-    let refused = names.iter().filter(|it| {
-        volume(it).is_some_and(|it| refuses_old_clients(cluster.state, it) && !it.is_deleted())
+    let refused = names.iter().filter_map(|name| {
+        let (volume, client) = name.split_once(' ')?;
+        let volume = cluster.state.volume_by_name(volume)?;
+        (refuses_old_clients(cluster.state, volume) && !volume.is_deleted())
+            .then(|| Case::volume(&volume.name).with(format!(" {client}")))
     });
     Cases::of(refused).problem(
-        "VOLUME_OLD_CLIENT",
+        Code::VolumeOldClient,
         Severity::Error,
         "volumes with clients whose write protocol they refuse",
         "upgrade the clients to v3.5.0 or later, or admit them: cfs-master ctl volume set NAME --option forbidWriteOpOfProtoVersion0=false",

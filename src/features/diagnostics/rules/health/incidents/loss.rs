@@ -1,6 +1,6 @@
 //! What the loss of some replicas means for clients, and how they will be rebuilt.
 
-use super::super::cases::{Case, Name};
+use super::super::cases::{Case, Subject};
 use super::super::volumes::is_in_use;
 use super::{Context, NAMED_MAX, Triage, agree, ctl};
 use crate::ids::{PartitionId, VolumeId};
@@ -18,6 +18,7 @@ use crate::plan::partition::{Partition, Trouble, is_lost};
 use crate::plan::waits::Reason;
 use crate::plan::writes::{Budgets, Outlook};
 use crate::state::State;
+use crate::view::health_code::Code;
 use crate::view::incident::Incident;
 use crate::view::units::{age, count, size};
 use crate::wire::reply::abridged;
@@ -146,26 +147,21 @@ impl Loss {
         loss
     }
 
-    pub fn explains(&self, cx: &Context<'_>, code: &str, case: &Case) -> bool {
+    pub fn explains(&self, cx: &Context<'_>, code: Code, case: &Case) -> bool {
         let has = |key| self.partitions.binary_search(&key).is_ok();
-        match (code, &case.name) {
-            (_, Name::Partition(key, _)) => has(*key),
-            ("PROBES_PENDING", _) => self.without_quorum > 0,
-            ("VOLUME_NO_WRITES", _) => self.volumes.contains(case.thing()),
-            ("AUTOPILOT_ADVICE" | "AUTOPILOT_BLOCKED", _) => {
-                case.word(0) == Duty::Heal.text() && !self.partitions.is_empty()
-            }
-            ("SCRUB_OVERDUE", _) => {
-                case.word(1).parse().is_ok_and(|id| has((PartitionKind::Data, PartitionId(id))))
-            }
+        match (code, &case.subject) {
+            (Code::ScrubOverdue, Subject::Partition(key)) => has(*key),
+            (_, Subject::Partition(key)) => code.is_of_partitions() && has(*key),
+            (Code::ProbesPending, _) => self.without_quorum > 0,
+            (Code::VolumeNoWrites, Subject::Volume(name)) => self.volumes.contains(name),
+            (_, Subject::Duty(Duty::Heal)) => !self.partitions.is_empty(),
             // A long copy is expected. A failing one is news.
-            ("MOVE_WAITS", _) => case.thing().parse().is_ok_and(|number: u64| {
-                cx.cluster
-                    .state
-                    .moves
-                    .iter()
-                    .any(|(key, it)| it.number == number && it.failures == 0 && has(*key))
-            }),
+            (_, &Subject::Move(number)) => cx
+                .cluster
+                .state
+                .moves
+                .iter()
+                .any(|(key, it)| it.number == number && it.failures == 0 && has(*key)),
             _ => false,
         }
     }
@@ -410,10 +406,10 @@ impl Triage<'_> {
         let stopped = self
             .symptoms
             .iter()
-            .filter(|it| it.code == "VOLUME_NO_WRITES")
+            .filter(|it| it.code == Code::VolumeNoWrites)
             .flat_map(|it| &it.cases);
         let stopped =
-            abridged(stopped.map(Case::thing).filter(|it| loss.volumes.contains(*it)), NAMED_MAX);
+            abridged(stopped.map(Case::owner).filter(|it| loss.volumes.contains(*it)), NAMED_MAX);
         parts.push(match stopped.as_str() {
             _ if loss.partitions.is_empty() => "none: no replica is there".into(),
             "" if loss.without_quorum > 0 || loss.working.contains_key(&0) => {

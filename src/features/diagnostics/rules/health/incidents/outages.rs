@@ -11,6 +11,7 @@ use crate::plan::placement::machine;
 use crate::plan::racks::Rack;
 use crate::plan::waits::Reason;
 use crate::view::autopilot::down_secs;
+use crate::view::health_code::Code;
 use crate::view::units::age;
 use crate::wire::reply::abridged;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,8 +24,8 @@ impl Triage<'_> {
     pub(super) fn nodes_down(&mut self) {
         let cx = self.cx;
         let down = self
-            .cases("NODE_DOWN")
-            .map(|it| (down_secs(&cx.cluster, cx.autopilot, it.thing()), it.thing().to_owned()));
+            .cases(Code::NodeDown)
+            .map(|it| (down_secs(&cx.cluster, cx.autopilot, it.owner()), it.owner().to_owned()));
         let mut down = Vec::from_iter(down);
         date_by_domain(&cx.cluster, &mut down);
         down.sort();
@@ -85,17 +86,19 @@ impl Triage<'_> {
         }
         let machines = BTreeSet::from_iter(nodes.iter().map(|it| machine(it)));
         let is_there = |addr: &str| machines.contains(machine(addr));
-        let mut masters = self.things("MASTER_DOWN");
+        let mut masters = self.subjects(Code::MasterDown);
         masters.retain(|it| is_there(it));
         if !masters.is_empty() {
             let noun = agree(masters.len(), "so is master", "so are masters");
             it.cause += &format!("; {noun} {}", masters.join(", "));
             it.effect += &format!(". {}", self.margin_of_masters());
         }
-        self.add("NODE_DOWN", it, |code, case| match code {
-            "MASTER_DOWN" | "FLASH_NODE_DOWN" => is_there(case.thing()),
-            "MASTER_VERSION" => masters.iter().any(|it| it == case.word(0)),
-            "NODE_FROZEN" | "NODE_FLAPPING" | "AUTOPILOT_HELD" => nodes.contains(case.thing()),
+        self.add(Code::NodeDown, it, |code, case| match code {
+            Code::MasterDown | Code::FlashNodeDown => is_there(case.owner()),
+            Code::MasterVersion => masters.iter().any(|it| it == case.owner()),
+            Code::NodeFrozen | Code::NodeFlapping | Code::AutopilotHeld => {
+                nodes.contains(case.owner())
+            }
             _ => loss.explains(&cx, code, case),
         });
     }

@@ -2,12 +2,14 @@
 
 use super::loss::{Loss, Remedy, with_nodes};
 use super::{NAMED_MAX, Triage, agree, ctl};
+use crate::features::diagnostics::rules::health::Subject;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::broken::fault_of;
 use crate::plan::copies::is_condemned;
 use crate::plan::moves::disks::on_disk;
 use crate::plan::partition::{host_down, is_lost};
 use crate::plan::stuck::Sign;
+use crate::view::health_code::Code;
 use crate::view::incident::Incident;
 use crate::view::units::count;
 use crate::wire::reply::abridged;
@@ -17,9 +19,16 @@ const FILES: &str = "To list the files: cfs-master ctl files --findings";
 
 impl Triage<'_> {
     pub(super) fn broken_disks(&mut self) {
-        let (cx, names) = (self.cx, self.things("DISK_BROKEN"));
-        let disks: BTreeSet<(&str, &str)> =
-            names.iter().filter_map(|it| it.split_once(' ')).collect();
+        let cx = self.cx;
+        let names = self.subjects(Code::DiskBroken);
+        let broken = Vec::from_iter(self.cases(Code::DiskBroken).map(|it| it.subject.clone()));
+        let disks: BTreeSet<(&str, &str)> = broken
+            .iter()
+            .filter_map(|it| match it {
+                Subject::Disk { node, path } => Some((node.as_str(), path.as_str())),
+                _ => None,
+            })
+            .collect();
         let (state, nodes) = (cx.cluster.state, disks.iter().map(|it| it.0).collect());
         let holds = |it: &&(&str, &str)| on_disk(state, it.0, it.1).next().is_some();
         let Some(&(node, path)) = disks.iter().find(holds).or(disks.first()) else { return };
@@ -46,14 +55,14 @@ impl Triage<'_> {
             1 => format!("disk {path} of {node} is {}", fault.unwrap_or_default()),
             all => format!("{all} disks have failed: {}", abridged(&names, NAMED_MAX)),
         };
-        self.add("DISK_BROKEN", it, |code, case| {
-            (code == "REPLICA_LOST" && nodes.contains(case.thing()))
+        self.add(Code::DiskBroken, it, |code, case| {
+            (code == Code::ReplicaLost && nodes.contains(case.owner()))
                 || loss.explains(&cx, code, case)
         });
     }
 
     pub(super) fn lost_replicas(&mut self) {
-        let (cx, names) = (self.cx, self.things("REPLICA_LOST"));
+        let (cx, names) = (self.cx, self.subjects(Code::ReplicaLost));
         let (state, nodes) = (cx.cluster.state, names.iter().map(String::as_str).collect());
         if names.is_empty() {
             return;
@@ -73,11 +82,11 @@ impl Triage<'_> {
             abridged(&names, NAMED_MAX),
             agree(names.len(), "is", "are")
         );
-        self.add("REPLICA_LOST", it, |code, case| loss.explains(&cx, code, case));
+        self.add(Code::ReplicaLost, it, |code, case| loss.explains(&cx, code, case));
     }
 
     pub(super) fn stuck_replicas(&mut self) {
-        let (cx, names) = (self.cx, self.things("REPLICA_STUCK"));
+        let (cx, names) = (self.cx, self.subjects(Code::ReplicaStuck));
         let (probed, nodes) =
             (&cx.cluster.reports.probed, names.iter().map(String::as_str).collect());
         if names.is_empty() {
@@ -108,11 +117,11 @@ impl Triage<'_> {
             nodes: names.clone(),
             ..Incident::default()
         };
-        self.add("REPLICA_STUCK", it, |code, case| loss.explains(&cx, code, case));
+        self.add(Code::ReplicaStuck, it, |code, case| loss.explains(&cx, code, case));
     }
 
     pub(super) fn findings(&mut self) {
-        let (cx, damaged) = (self.cx, self.things("REPLICA_DAMAGED"));
+        let (cx, damaged) = (self.cx, self.names(Code::ReplicaDamaged));
         let state = cx.cluster.state;
         if !damaged.is_empty() {
             let certain = state.damage.values().flat_map(|it| &it.findings).filter(|it| it.certain);
@@ -153,17 +162,17 @@ impl Triage<'_> {
                 abridged(&damaged, 1)
             );
             it.effect += &format!(". Earlier reads may have returned wrong bytes. {FILES}");
-            self.add("REPLICA_DAMAGED", it, |code, case| loss.explains(&cx, code, case));
+            self.add(Code::ReplicaDamaged, it, |code, case| loss.explains(&cx, code, case));
         }
         for (code, cause, effect) in [
-            ("REPLICAS_DIFFER", "replicas differ", "a read may return either version"),
+            (Code::ReplicasDiffer, "replicas differ", "a read may return either version"),
             (
-                "EXTENTS_ABSENT",
+                Code::ExtentsAbsent,
                 "a replica has lacked bytes for over an hour",
                 "if a file still uses them, reads from that replica fail",
             ),
         ] {
-            let all = self.things(code);
+            let all = self.names(code);
             if !all.is_empty() {
                 let it = Incident {
                     cause: format!(

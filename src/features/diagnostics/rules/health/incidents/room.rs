@@ -1,19 +1,21 @@
 //! Full data disks and full meta memory: one incident for each resource.
 
 use super::{NAMED_MAX, Triage, agree, ctl};
+use crate::features::diagnostics::rules::health::Subject;
 use crate::model::{Duty, PartitionKind};
 use crate::plan::capacity::Verdict;
 use crate::view::capacity::{place, remedy};
+use crate::view::health_code::Code;
 use crate::view::incident::Incident;
 use crate::view::units::count;
 use crate::wire::reply::abridged;
 use std::collections::BTreeSet;
 
-const CODES: [&str; 3] = ["NODE_OUT_OF_MEMORY", "NODE_FULL", "DISK_FULL"];
+const CODES: [Code; 3] = [Code::NodeOutOfMemory, Code::NodeFull, Code::DiskFull];
 
 impl Triage<'_> {
     pub(super) fn room(&mut self) {
-        if CODES.iter().all(|code| self.cases(code).next().is_none()) {
+        if CODES.iter().all(|code| self.cases(*code).next().is_none()) {
             return;
         }
         let (cluster, verdicts) = (self.cx.cluster, Verdict::of_full(&self.cx.cluster));
@@ -23,7 +25,7 @@ impl Triage<'_> {
         };
         let kinds = [PartitionKind::Data, PartitionKind::Meta].map(|kind| {
             let nodes = CODES.map(|code| {
-                let addrs = self.cases(code).map(|it| it.word(0).to_owned());
+                let addrs = self.cases(code).map(|it| it.owner().to_owned());
                 BTreeSet::from_iter(addrs.filter(|it| kind_of(it) == kind))
             });
             (kind, nodes)
@@ -38,9 +40,11 @@ impl Triage<'_> {
             let full = Vec::from_iter(pools);
             let incident = self.tell_room(kind, CODES[worst], &nodes[worst], &full);
             self.add(CODES[worst], incident, |code, case| match code {
-                "VOLUME_NO_WRITES" => !full.is_empty(),
-                "AUTOPILOT_ADVICE" | "AUTOPILOT_BLOCKED" => case.word(0) == Duty::Space.text(),
-                _ => CODES.contains(&code) && kind_of(case.word(0)) == kind,
+                Code::VolumeNoWrites => !full.is_empty(),
+                Code::AutopilotAdvice | Code::AutopilotBlocked => {
+                    case.subject == Subject::Duty(Duty::Space)
+                }
+                _ => CODES.contains(&code) && kind_of(case.owner()) == kind,
             });
         }
     }
@@ -49,17 +53,19 @@ impl Triage<'_> {
     fn tell_room(
         &self,
         kind: PartitionKind,
-        code: &str,
+        code: Code,
         nodes: &BTreeSet<String>,
         full: &[&Verdict],
     ) -> Incident {
         let (state, effect) = match (code, kind) {
-            ("NODE_OUT_OF_MEMORY", _) => (
+            (Code::NodeOutOfMemory, _) => (
                 "beyond the configured memory",
                 "clients can still create files, so memory keeps growing until the kernel kills a node",
             ),
-            ("NODE_FULL", PartitionKind::Meta) => ("short of memory", "they get no new partitions"),
-            ("NODE_FULL", PartitionKind::Data) => ("full", "their partitions take no new data"),
+            (Code::NodeFull, PartitionKind::Meta) => {
+                ("short of memory", "they get no new partitions")
+            }
+            (Code::NodeFull, PartitionKind::Data) => ("full", "their partitions take no new data"),
             _ => (
                 "running out of disk space",
                 "none on clients so far. The partitions of a full disk take no new data",
@@ -79,7 +85,7 @@ impl Triage<'_> {
         if !full.is_empty() {
             let places = abridged(full.iter().map(|it| place(it)).collect::<Vec<_>>(), NAMED_MAX);
             it.effect += &format!("; no volume or partition can be created in {places}");
-            let stopped = self.things("VOLUME_NO_WRITES");
+            let stopped = self.subjects(Code::VolumeNoWrites);
             if !stopped.is_empty() {
                 it.effect += &format!(
                     "; clients cannot write new data to {}",

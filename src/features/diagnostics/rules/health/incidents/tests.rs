@@ -8,6 +8,7 @@ use crate::model::{
 use crate::plan::autopilot::Obstacle;
 use crate::plan::data_partition::check_volume;
 use crate::plan::world::{World, data_addr, data_heartbeat, meta_heartbeat};
+use crate::view::health_code::Code;
 use std::time::Duration;
 
 /// Five nodes. The first three hold one partition.
@@ -130,7 +131,7 @@ fn a_mute_hides_neither_another_node_nor_another_outage() {
         until: i64::MAX,
         ..Silence::default()
     };
-    mute.muted = super::super::mutes::present(&checked(&mut world).1, "NODE_DOWN");
+    mute.muted = super::super::mutes::present(&checked(&mut world).1, Code::NodeDown);
     world.put(mute);
     for (down, named) in [(&[4][..], None), (&[4, 5], Some(5)), (&[], None), (&[4], Some(4))] {
         pass_without(&mut world, &dp, down);
@@ -202,6 +203,6 @@ fn the_partitions_of_a_removed_volume_are_not_reported() {
     let volume = world.state.volumes[&dp.vol_id].clone();
     world.delete(&*volume);
     let after = symptoms(&world.view(), &found, &Masters::default(), &Known::default());
-    let is_short = |all: Vec<Symptom>| all.iter().any(|it| it.code == "PARTITION_SHORT");
+    let is_short = |all: Vec<Symptom>| all.iter().any(|it| it.code == Code::PartitionShort);
     assert_eq!([before, after].map(is_short), [true, false]);
 }

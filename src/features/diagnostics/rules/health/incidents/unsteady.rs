@@ -4,6 +4,7 @@ use super::{NAMED_MAX, Triage, agree, ctl};
 use crate::model::Duty;
 use crate::model::own::slow::Steering;
 use crate::view::autopilot::steering_text;
+use crate::view::health_code::Code;
 use crate::view::incident::Incident;
 use crate::view::units::{age, count};
 use crate::wire::reply::abridged;
@@ -12,10 +13,10 @@ impl Triage<'_> {
     pub(super) fn slow(&mut self) {
         let (cluster, state) = (self.cx.cluster, self.cx.cluster.state);
         for (code, noun, check) in [
-            ("NODE_SLOW", "node", "its CPU, memory, network and disks"),
-            ("DISK_SLOW", "disk", "its SMART data, and what else uses it"),
+            (Code::NodeSlow, "node", "its CPU, memory, network and disks"),
+            (Code::DiskSlow, "disk", "its SMART data, and what else uses it"),
         ] {
-            let names = self.things(code);
+            let names = self.subjects(code);
             let mut marks = Vec::from_iter(
                 cluster
                     .reports
@@ -68,7 +69,8 @@ impl Triage<'_> {
     }
 
     pub(super) fn flapping(&mut self) {
-        let (nodes, outages) = (self.things("NODE_FLAPPING"), self.cx.cluster.reports.flapping());
+        let (nodes, outages) =
+            (self.subjects(Code::NodeFlapping), self.cx.cluster.reports.flapping());
         let Some(first) = nodes.first() else { return };
         let each = nodes.iter().map(|it| format!("{it} went down {} times", outages[it]));
         let it = Incident {
@@ -80,6 +82,6 @@ impl Triage<'_> {
             nodes,
             ..Incident::default()
         };
-        self.add("NODE_FLAPPING", it, |_, _| false);
+        self.add(Code::NodeFlapping, it, |_, _| false);
     }
 }
