@@ -9,7 +9,9 @@ use super::sandbox::LONG;
 use crate::go::Time;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::NODE_TIMEOUT;
-use crate::model::{DataPartition, Move, PartitionKey, PartitionKind, Phase, ReplicaDisk, Task};
+use crate::model::{
+    Actor, DataPartition, Move, PartitionKey, PartitionKind, Phase, ReplicaDisk, Task,
+};
 use crate::plan::cluster::Moment;
 use crate::plan::partition::Partition;
 use crate::plan::reports::{Repeats, Reports, apply_data_heartbeat, apply_meta_heartbeat};
@@ -168,7 +170,7 @@ fn moving<P: Partition>(partition: &P, volume: VolumeId, wall_secs: i64) -> Move
         task: Task::Add,
         phase: Phase::Repairing,
         to: partition.peers().last().filter(|_| has_target).cloned().unwrap_or_default(),
-        actor: "the cluster's own masters".into(),
+        actor: Actor::task("the cluster's own masters"),
         asked: wall_secs,
         since: wall_secs,
         ..Move::default()

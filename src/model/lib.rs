@@ -68,8 +68,8 @@ pub use own::overdue::Overdue;
 pub use own::scrubs::{MetaFinding, MetaRun, MetaScrubs, PowerLoss, Reading, Starts, Window};
 pub use own::unlisted::Unlisted;
 pub use own::{
-    Admission, ApprovedStop, CreateIntent, FlashEviction, Imported, Muted, QuietKind, Restored,
-    SettingChange, Silence, Survey, Tombstone, VolumeIntent,
+    Actor, Admission, ApprovedStop, CreateIntent, FlashEviction, Imported, Muted, QuietKind,
+    Restored, SettingChange, Silence, Survey, Tombstone, VolumeIntent,
 };
 pub use protection::{Audited, Mode, Proof, Protection, Right, Role};
 pub use record::{Extra, Record, Unreadable};

@@ -6,6 +6,7 @@
 
 use super::autopilot::Duty;
 use super::key::{Key, PartitionKind};
+use super::own::Actor;
 use super::own::backups::Backup;
 use super::own::move_details::{Displaced, Fence, Origin, Proof, Settling};
 use super::record::{JsonRecord, is_unset, record};
@@ -159,8 +160,7 @@ record! {
         raft_force: bool = "raft-force";
         /// The larger weight moves first.
         weight: i64 = "weight";
-        /// The requester: a route, or the master itself.
-        actor: String = "actor";
+        actor: Actor = "actor";
         /// The reason, as a text for operators.
         why: String = "why";
         /// Unix seconds.

@@ -1,5 +1,6 @@
 //! Records that v3.5.3 has no form for, under keys that it does not read (prefix `~`).
 
+mod actor;
 pub mod backups;
 pub mod corrupt;
 pub mod move_details;
@@ -7,6 +8,8 @@ pub mod overdue;
 pub mod scrubs;
 pub mod slow;
 pub mod unlisted;
+
+pub use actor::Actor;
 
 use super::key::PartitionKind;
 use super::record::{is_unset, record};

@@ -1,8 +1,7 @@
 //! What probes have found out about partitions. A node reports a replica as healthy even if its raft has stopped,
 //! or takes no entries from the others. Such a replica is *stuck*. It commits nothing, but a data replica takes appends.
 
-use crate::model::{PartitionKey, PartitionKind, Phase};
-use crate::moves::precedence::ADOPTED;
+use crate::model::{Actor, PartitionKey, PartitionKind, Phase};
 use crate::state::State;
 use imbl::OrdMap;
 use std::collections::BTreeMap;
@@ -241,7 +240,7 @@ impl Probed {
 /// while it is queued.
 pub fn is_moving(state: &State, key: PartitionKey) -> bool {
     let mv = state.moves.get(&key).filter(|it| it.kind == PartitionKind::Data);
-    mv.is_some_and(|it| it.phase != Phase::Waiting || it.actor == ADOPTED)
+    mv.is_some_and(|it| it.phase != Phase::Waiting || it.actor == Actor::GoMaster)
 }
 
 #[cfg(test)]

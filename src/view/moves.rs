@@ -120,7 +120,7 @@ impl MoveView {
             to: mv.to.addr.clone(),
             raft_force: mv.raft_force,
             weight: mv.weight,
-            actor: mv.actor.clone(),
+            actor: mv.actor.to_string(),
             why: mv.why.clone(),
             asked_at: GoTime::of_secs(mv.asked),
             since: GoTime::of_secs(mv.since),

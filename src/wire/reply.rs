@@ -26,6 +26,8 @@ pub enum Lack {
     /// No retry helps.
     SpareNode,
     DiskSpace,
+    /// The disk of the new replica has I/O errors.
+    WorkingDisk,
 }
 
 /// The added text does not make it another refusal.

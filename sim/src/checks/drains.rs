@@ -4,14 +4,14 @@
 use super::Violation;
 use super::ground::Ground;
 use super::slots::is_idle;
-use cfs_master::model::{DecommissionDisk, DecommissionStatus, Move, PartitionKind, Phase};
+use cfs_master::model::{Actor, DecommissionDisk, DecommissionStatus, Move, PartitionKind, Phase};
 use cfs_master::plan::autopilot::record_of;
 
 /// Judges the state in which a data move has just got a target that no request has named.
 pub fn limits(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
     let state = ground.state;
     let is_of_drain = mv.kind == PartitionKind::Data
-        && mv.actor == "disk decommission"
+        && mv.actor == Actor::DiskDrain
         && state.volumes.get(&mv.volume).is_some_and(|it| !it.is_deleted());
     let Some(to) = ground.site(mv.kind, &mv.to.addr).filter(|_| is_of_drain) else { return Ok(()) };
     let broken = |code, what: &str| {

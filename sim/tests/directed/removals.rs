@@ -54,7 +54,7 @@ fn recover_adds_no_replica_to_a_partition_that_has_become_complete() {
         let hosts = it.hosts().await;
         let master = it.cluster.master(it.cluster.leader().unwrap()).unwrap();
         let work = Work { incomplete: vec![PartitionId(it.id)], ..Work::default() };
-        carry_out(&master, "/recover", &work).await;
+        carry_out(&master, &work).await;
         it.pass(20).await;
         assert_eq!(it.hosts().await, hosts);
     });

@@ -210,7 +210,7 @@ async fn decommission_meta_partition(call: Call) -> Result<Value, String> {
     let partition = meta_partition(&call)?;
     allowed(&call.ctx).map_err(text)?;
     let request = MetaMove { partition, from: call.text("nodeAddr").to_owned(), to: String::new() };
-    master::moves::meta::migrate_meta_replica(&call.ctx.master, call.ctx.route.path, &request)
+    master::moves::meta::migrate_meta_replica(&call.ctx.master, &call.ctx.actor(), &request)
         .await
         .map_err(text)?;
     done("success")
@@ -227,7 +227,7 @@ async fn decommission_meta_node(call: Call) -> Result<Value, String> {
     call.ctx.master.state().meta_node_by_addr(&addr).ok_or_else(|| no_node("meta", &addr))?;
     allowed(&call.ctx).map_err(text)?;
     let request = MetaNodeDecommission { addr, ..MetaNodeDecommission::default() };
-    master::moves::meta_nodes::migrate_meta_node(&call.ctx.master, call.ctx.route.path, &request)
+    master::moves::meta_nodes::migrate_meta_node(&call.ctx.master, &call.ctx.actor(), &request)
         .await
         .map_err(text)?;
     done("success")
@@ -249,7 +249,7 @@ async fn decommission_disk(call: Call) -> Result<Value, String> {
             request.addr, request.disk
         ));
     }
-    master::moves::disks::decommission_disk(&call.ctx.master, call.ctx.route.path, &request)
+    master::moves::disks::decommission_disk(&call.ctx.master, &call.ctx.actor(), &request)
         .await
         .map_err(text)?;
     done("success")
@@ -259,7 +259,7 @@ async fn decommission_data_node(call: Call) -> Result<Value, String> {
     let addr = leaving_data_node(&call)?.addr.clone();
     let request =
         NodeDecommission { addr, weight: Params::WEIGHT_DEFAULT, ..NodeDecommission::default() };
-    master::moves::nodes::decommission_data_node(&call.ctx.master, call.ctx.route.path, &request)
+    master::moves::nodes::decommission_data_node(&call.ctx.master, &call.ctx.actor(), &request)
         .await
         .map_err(text)?;
     done(&format!("decommission data node [{}] submited,please check laster!", request.addr))

@@ -437,7 +437,7 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::preview::preview_data_node(&ctx.master, &request)));
     }
-    master::moves::nodes::decommission_data_node(&ctx.master, ctx.route.path, &request).await?;
+    master::moves::nodes::decommission_data_node(&ctx.master, &ctx.actor(), &request).await?;
     Ok(Reply::text(format!(
         "decommission data node [{}] submited!need check status later!",
         request.addr
@@ -500,7 +500,7 @@ pub async fn migrate(ctx: Ctx) -> Result<Reply, ApiError> {
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::preview::preview_data_node(&ctx.master, &request)));
     }
-    master::moves::nodes::decommission_data_node(&ctx.master, ctx.route.path, &request).await?;
+    master::moves::nodes::decommission_data_node(&ctx.master, &ctx.actor(), &request).await?;
     let NodeDecommission { addr, to, .. } = request;
     Ok(Reply::text(format!(
         "migrateDataNodeHandler from src [{addr}] to target[{to}] has submited and run in asyn ways,need check laster!"
@@ -533,7 +533,7 @@ pub async fn pause_decommission(ctx: Ctx) -> Result<Reply, ApiError> {
         .more(format!("the node has no decommission in progress: {}", status.text())));
     }
     let failed = go::text::list(
-        master::moves::nodes::pause_data_node(&ctx.master, ctx.route.path, &addr).await?,
+        master::moves::nodes::pause_data_node(&ctx.master, &ctx.actor(), &addr).await?,
     );
     Ok(Reply::text(format!("pause decommission data node [{addr}] with paused failed[{failed}]")))
 }
@@ -545,7 +545,7 @@ pub async fn cancel_decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     if state.data_node_by_addr(&addr).is_none() {
         return Err(ApiError::internal(no_node("data", &addr)));
     }
-    master::moves::nodes::cancel_data_node(&ctx.master, ctx.route.path, &addr).await?;
+    master::moves::nodes::cancel_data_node(&ctx.master, &ctx.actor(), &addr).await?;
     Ok(Reply::text(format!("cancel decommission data node [{addr}] success")))
 }
 

@@ -394,7 +394,7 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
         term: generation(ctx.master.env.wall().secs()),
         verifies_bytes: p.verifies_bytes()?,
         condition: format!("manualDecommission_dp({id})"),
-        actor: ctx.route.path.to_owned(),
+        actor: ctx.actor(),
         ..DecommissionRequest::default()
     };
     if p.bool_val_or("plan", false)? {
@@ -420,7 +420,7 @@ pub async fn diagnose(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/dataPartition/resetDecommissionStatus`: ends a decommission. v3.5.3 keeps the stored record.
 pub async fn reset_decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let id = named(&ctx, &ctx.form()?)?.partition_id;
-    master::moves::decommission::reset_decommission(&ctx.master, ctx.route.path, id).await?;
+    master::moves::decommission::reset_decommission(&ctx.master, &ctx.actor(), id).await?;
     Ok(Reply::text(format!("partitionID :{id}  reset decommission status successfully")))
 }
 

@@ -62,7 +62,9 @@ pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
         let hosts: Vec<String> = dp.hosts.iter().cloned().chain([addr.clone()]).collect();
         refuse_same_machine(&hosts)?;
     }
-    let (master, actor, verifies_bytes) = (&ctx.master, ctx.route.path, p.verifies_bytes()?);
+    let verifies_bytes = p.verifies_bytes()?;
+    let master = &ctx.master;
+    let actor = &ctx.actor();
     if !dp.has_host(&addr) {
         keep_writable(&ctx, &dp)?;
     }
@@ -95,8 +97,7 @@ pub async fn restore(ctx: Ctx) -> Result<Reply, ApiError> {
         return refused(&format!("already have {} replicas", dp.replicas.len()));
     }
     let disk =
-        master::moves::replicas::restore_data_replica(&ctx.master, ctx.route.path, id, &addr)
-            .await?;
+        master::moves::replicas::restore_data_replica(&ctx.master, &ctx.actor(), id, &addr).await?;
     let info = look(&ctx, |cluster| {
         cluster.state.data_partitions.get(&id).map(|dp| decommission_text(cluster, dp))
     });
@@ -119,7 +120,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     master::moves::replicas::delete_data_replica(
         &ctx.master,
-        ctx.route.path,
+        &ctx.actor(),
         id,
         &addr,
         Deletion { raft_force, force },

@@ -374,7 +374,7 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::preview::preview_disk(&ctx.master, &request)));
     }
-    master::moves::disks::decommission_disk(&ctx.master, ctx.route.path, &request).await?;
+    master::moves::disks::decommission_disk(&ctx.master, &ctx.actor(), &request).await?;
     Ok(Reply::text(format!(
         "decommission disk [{}:{}] submited!need check status later!",
         place.addr, place.disk
@@ -503,7 +503,7 @@ pub async fn pause(ctx: Ctx) -> Result<Reply, ApiError> {
     place.record(&ctx).ok_or_else(|| no_task("queryDiskDecoProgress", "", &place))?;
     let Place { addr, disk } = &place;
     let failed = go::text::list(
-        master::moves::disks::pause_disk(&ctx.master, ctx.route.path, addr, disk).await?,
+        master::moves::disks::pause_disk(&ctx.master, &ctx.actor(), addr, disk).await?,
     );
     Ok(Reply::text(format!(
         "cancel decommission data node [{addr}] disk[{disk}] successfully with failed dp {failed}"
@@ -529,8 +529,7 @@ pub async fn cancel(ctx: Ctx) -> Result<Reply, ApiError> {
         ))
         .more("the decommission has already finished"));
     }
-    master::moves::disks::cancel_disk(&ctx.master, ctx.route.path, &place.addr, &place.disk)
-        .await?;
+    master::moves::disks::cancel_disk(&ctx.master, &ctx.actor(), &place.addr, &place.disk).await?;
     Ok(Reply::text(format!("cancel decommission disk[{}] successfully ", place.name())))
 }
 

@@ -162,7 +162,7 @@ async fn drain(ctx: &Ctx, request: MetaNodeDecommission, done: String) -> Result
     if ctx.form()?.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&meta_nodes::preview_meta_node(&ctx.master, &request)?));
     }
-    meta_nodes::migrate_meta_node(&ctx.master, ctx.route.path, &request).await?;
+    meta_nodes::migrate_meta_node(&ctx.master, &ctx.actor(), &request).await?;
     Ok(Reply::text(done))
 }
 
@@ -226,7 +226,7 @@ pub async fn migrate_partition(ctx: Ctx) -> Result<Reply, ApiError> {
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::meta::preview_meta_moves(&ctx.master, &[request])));
     }
-    master::moves::meta::migrate_meta_replica(&ctx.master, ctx.route.path, &request).await?;
+    master::moves::meta::migrate_meta_replica(&ctx.master, &ctx.actor(), &request).await?;
     let MetaMove { from, to, .. } = request;
     Ok(Reply::text(format!(
         "migrateMetaPartitionHandler id({id}) from src [{from}] to target[{to}] has migrate successfully"

@@ -50,7 +50,7 @@ pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
         let hosts: Vec<String> = partition.hosts.iter().cloned().chain([addr.clone()]).collect();
         refuse_same_machine(&hosts).map_err(|why| why.with_code(code::PARAM_ERROR))?;
     }
-    master::moves::meta::add_meta_replica(&ctx.master, ctx.route.path, id, &addr).await?;
+    master::moves::meta::add_meta_replica(&ctx.master, &ctx.actor(), id, &addr).await?;
     Ok(Reply::text(format!("meta partitionID :{id}  add replica [{addr}] successfully")))
 }
 
@@ -62,7 +62,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     known(&ctx, id)?;
     // A bad value counts as false.
     let force = parse_bool(p.get("force")).unwrap_or(false);
-    master::moves::meta::delete_meta_replica(&ctx.master, ctx.route.path, id, &addr, force).await?;
+    master::moves::meta::delete_meta_replica(&ctx.master, &ctx.actor(), id, &addr, force).await?;
     Ok(Reply::text(format!("meta partitionID :{id}  delete replica [{addr}] successfully")))
 }
 
@@ -86,7 +86,7 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::meta::preview_meta_moves(&ctx.master, &[request])));
     }
-    master::moves::meta::migrate_meta_replica(&ctx.master, ctx.route.path, &request).await?;
+    master::moves::meta::migrate_meta_replica(&ctx.master, &ctx.actor(), &request).await?;
     Ok(Reply::text(format!(
         "{} partitionID :{id}  decommissionMetaPartition successfully",
         ctx.route.path

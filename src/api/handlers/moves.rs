@@ -92,7 +92,9 @@ pub async fn cancel(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     let found: Option<&Arc<Move>> = state.moves.values().find(|mv| mv.number == number);
     let mv = found.ok_or_else(|| ApiError::param(format!("move {number} is not in progress")))?;
-    let (master, actor, key) = (&ctx.master, ctx.route.path, (mv.kind, mv.partition));
+    let master = &ctx.master;
+    let actor = &ctx.actor();
+    let key = (mv.kind, mv.partition);
     match force {
         true => abandon(master, actor, mv).await?,
         false => master::moves::decommission::cancel_moves_of(master, actor, &[key]).await?,

@@ -12,7 +12,7 @@ use crate::master::Master;
 use crate::master::caller::Caller;
 use crate::master::masters::masters;
 use crate::master::rights::has_secret;
-use crate::model::Role;
+use crate::model::{Actor, Role};
 use crate::wire::reply::{ApiError, inert};
 use crate::wire::verdict::Verdict;
 use bytes::Bytes;
@@ -53,6 +53,11 @@ pub struct Ctx {
 }
 
 impl Ctx {
+    /// The requester of the moves that this request starts.
+    pub fn actor(&self) -> Actor {
+        Actor::Route(self.route.path.to_owned())
+    }
+
     /// The parameters for handlers that parse the form explicitly: code 2 with the first error.
     pub fn form(&self) -> Result<Params, ApiError> {
         match &self.form.explicit {

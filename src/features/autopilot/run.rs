@@ -6,7 +6,7 @@ use crate::master::leaders::ask_to_lead;
 use crate::master::moves::replicas::commit_request;
 use crate::master::rehearsal::{self, with_snapshot};
 use crate::master::{Master, probe};
-use crate::model::{Autopilot, Key};
+use crate::model::{Actor, Autopilot, Key};
 use crate::plan::autopilot::{Preview, Senses, WhatIf, record_of};
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
@@ -33,7 +33,8 @@ pub(crate) async fn round(master: &Master, term: Term) {
         pilot.lock().round(&moment.view(&reports), &Senses { probed, is_restart_planned })
     };
     if decision.record.is_some() {
-        let committed = commit_request(master, ACTOR, term, |it, txn| {
+        let actor = Actor::task(ACTOR);
+        let committed = commit_request(master, &actor, term, |it, txn| {
             it.autopilot(txn, &moment.state, &decision)
         });
         match committed.await {

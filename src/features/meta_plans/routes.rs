@@ -57,7 +57,7 @@ fn refused(none: NoPlan) -> Result<Reply, ApiError> {
 
 /// `/metaNode/createBalanceTask`.
 pub async fn create_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
-    match run::create_plan(&ctx.master, ctx.route.path).await {
+    match run::create_plan(&ctx.master, &ctx.actor()).await {
         Ok(plan) => Ok(Reply::ok(&plan)),
         Err(none) => refused(*none),
     }
@@ -80,19 +80,19 @@ pub async fn get_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
 
 /// `/metaNode/runBalanceTask`.
 pub async fn run_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
-    run::run_plan(&ctx.master, ctx.route.path).await?;
+    run::run_plan(&ctx.master, &ctx.actor()).await?;
     Ok(Reply::text("Start running balance task successfully."))
 }
 
 /// `/metaNode/stopBalanceTask`.
 pub async fn stop_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
-    run::stop_plan(&ctx.master, ctx.route.path).await?;
+    run::stop_plan(&ctx.master, &ctx.actor()).await?;
     Ok(Reply::text("Stop balance task successfully."))
 }
 
 /// `/metaNode/deleteBalanceTask`.
 pub async fn delete_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
-    run::delete_plan(&ctx.master, ctx.route.path).await?;
+    run::delete_plan(&ctx.master, &ctx.actor()).await?;
     Ok(Reply::text("Delete balance plan task successfully."))
 }
 
@@ -114,7 +114,7 @@ pub async fn offline(ctx: Ctx) -> Result<Reply, ApiError> {
         return Ok(Reply::ok(&run::preview_drain(&ctx.master, &addr, has_plan)?));
     }
     if state.meta_partition_count_on(&addr) > 0 {
-        return match run::drain_node(&ctx.master, ctx.route.path, &addr, has_plan).await {
+        return match run::drain_node(&ctx.master, &ctx.actor(), &addr, has_plan).await {
             Ok(()) => {
                 Ok(Reply::text(format!("Offline metanode {addr} at background successfully")))
             }

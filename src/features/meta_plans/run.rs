@@ -9,7 +9,7 @@ use crate::master::Master;
 use crate::master::leaders::ask_to_lead;
 use crate::master::moves::meta::migrate_meta_replica;
 use crate::master::moves::{MetaMove, meta_nodes};
-use crate::model::{BalancePlan, Key, MetaNode, PartitionBalance, PartitionKind};
+use crate::model::{Actor, BalancePlan, Key, MetaNode, PartitionBalance, PartitionKind};
 use crate::plan::capability::GROUP_CHECK;
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::drain;
@@ -22,7 +22,7 @@ use crate::wire::task::Subject;
 use std::sync::Arc;
 
 /// Actor of the moves and changes of a running plan.
-const ACTOR: &str = "balance meta nodes";
+const ACTOR: &Actor = &Actor::MetaBalance;
 
 /// Hints that follow an error text: how to create a plan, and how to delete the present one.
 pub const DRAW_UP: &str = "create a plan with /metaNode/createBalanceTask";
@@ -55,13 +55,13 @@ fn stored_plan(txn: &mut Txn) -> Option<Arc<BalancePlan>> {
 ///
 /// # Errors
 /// There is a plan already; no node has room; no node is too full.
-pub async fn create_plan(master: &Master, actor: &str) -> Result<BalancePlan, Box<NoPlan>> {
+pub async fn create_plan(master: &Master, actor: &Actor) -> Result<BalancePlan, Box<NoPlan>> {
     store_plan(master, actor, (kind::MANUAL, status::INIT)).await
 }
 
 async fn store_plan(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     (kind, status): (&str, &str),
 ) -> Result<BalancePlan, Box<NoPlan>> {
     master.commit(actor, |state, txn| {
@@ -92,7 +92,7 @@ async fn store_plan(
 /// The node is unknown; another plan has not ended; no node has room for any replica. Nothing is changed then.
 pub(super) async fn drain_node(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     addr: &str,
     has_plan: bool,
 ) -> Result<(), Box<NoPlan>> {
@@ -176,7 +176,7 @@ pub(crate) fn preview_drain(
 ///
 /// # Errors
 /// There is no plan.
-pub async fn run_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
+pub async fn run_plan(master: &Master, actor: &Actor) -> Result<(), ApiError> {
     master.commit(actor, |_, txn| {
         let missing = "can't find meta partition balance task in raft storage: no meta partition migrate plan";
         let plan = stored_plan(txn).ok_or_else(|| ApiError::internal(missing).more(DRAW_UP))?;
@@ -192,7 +192,7 @@ pub async fn run_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
 ///
 /// # Errors
 /// No plan is running.
-pub async fn stop_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
+pub async fn stop_plan(master: &Master, actor: &Actor) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
             let plan = stored_plan(txn).filter(|plan| plan.is_running());
@@ -207,7 +207,7 @@ pub async fn stop_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
 ///
 /// # Errors
 /// The plan is running.
-pub async fn delete_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
+pub async fn delete_plan(master: &Master, actor: &Actor) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
             let Some(plan) = stored_plan(txn) else { return Ok(()) };
@@ -325,7 +325,7 @@ pub(crate) async fn keep_plan(master: &Master) {
             if plan.status == status::DONE
                 && plan.expire.unix_secs() < master.env.wall().secs() =>
         {
-            delete_plan(master, "old balance plan").await
+            delete_plan(master, &Actor::task("old balance plan")).await
         }
         None if state.settings.auto_mp_migrate => {
             match store_plan(master, ACTOR, (kind::AUTO, status::RUNNING)).await {

@@ -10,7 +10,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master::fresh::{STARTING, report_now};
-use crate::model::{PartitionKey, PartitionKind};
+use crate::model::{Actor, PartitionKey, PartitionKind};
 use crate::plan::capability::MOVES;
 use crate::plan::liveness::Liveness;
 use crate::wire::reply::ApiError;
@@ -62,7 +62,7 @@ pub async fn recover(ctx: Ctx) -> Result<Reply, ApiError> {
     let mut failed = BTreeMap::new();
     let mut work = look(&ctx, &nodes);
     if let (true, Ok((due, _))) = (yes, &work) {
-        failed = run::carry_out(master, ctx.route.path, due).await;
+        failed = run::carry_out(master, due).await;
         work = look(&ctx, &nodes);
     }
     let (work, unreachable) = match work {
@@ -94,14 +94,15 @@ fn look(
     ctx: &Ctx,
     nodes: &[(PartitionKind, String)],
 ) -> Result<(Work, BTreeMap<PartitionKey, String>), ApiError> {
-    let (moment, reports, actor) = (ctx.master.moment(), ctx.master.reports(), ctx.route.path);
+    let moment = ctx.master.moment();
+    let reports = ctx.master.reports();
     let (cluster, state) = (moment.view(&reports), &moment.state);
     let named: Vec<String> = nodes.iter().map(|(_, addr)| addr.clone()).collect();
     let (broken, missing) = (broken(&cluster, &named), missing(&cluster, &named));
     for (kind, addr) in nodes {
         let has_lost = broken.iter().chain(&missing).any(|it| it.lost.contains(addr))
-            || state.moves.values().any(|mv| mv.actor == actor && mv.from == *addr)
-            || state.past_moves.values().any(|past| has_left(past, actor, addr));
+            || state.moves.values().any(|mv| mv.actor == Actor::Recover && mv.from == *addr)
+            || state.past_moves.values().any(|past| has_left(past, addr));
         match reports.liveness(*kind, addr, cluster.now) {
             Liveness::Inactive => {}
             Liveness::Active if has_lost => {}
@@ -113,7 +114,7 @@ fn look(
             }
         }
     }
-    let incomplete_meta = incomplete_meta(&cluster, actor, &named);
+    let incomplete_meta = incomplete_meta(&cluster, &named);
     let survivor = |it: &Broken| Some((it.of, possible_survivor(&cluster, it)?.to_owned()));
     let unreachable = broken.iter().filter_map(survivor).collect();
     Ok((

@@ -3,7 +3,7 @@
 pub mod stranded;
 
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{DataPartition, Move, PartitionKey, PartitionKind, PastMove, Phase};
+use crate::model::{Actor, DataPartition, Move, PartitionKey, PartitionKind, PastMove, Phase};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::unverified;
 use crate::plan::life::Life;
@@ -135,19 +135,18 @@ pub fn holds_up(dp: &DataPartition, mv: &Move, lost: &[String]) -> bool {
 }
 
 /// The recovery has taken a replica off this node.
-pub fn has_left(past: &PastMove, actor: &str, addr: &str) -> bool {
-    past.last.actor == actor && past.last.from == addr
+pub fn has_left(past: &PastMove, addr: &str) -> bool {
+    past.last.actor == Actor::Recover && past.last.from == addr
 }
 
 /// Meta partitions whose lost replica the recovery has removed, and the node that had it.
 pub(crate) fn incomplete_meta(
     cluster: &Cluster<'_>,
-    actor: &str,
     named: &[String],
 ) -> BTreeMap<PartitionId, String> {
     let state = cluster.state;
     let past = state.past_moves.values().filter(|past| past.kind == PartitionKind::Meta);
-    let ours = past.filter(|past| named.iter().any(|addr| has_left(past, actor, addr)));
+    let ours = past.filter(|past| named.iter().any(|addr| has_left(past, addr)));
     let is_short = |past: &&Arc<PastMove>| {
         state.meta_partitions.get(&past.partition).is_some_and(|mp| {
             mp.hosts.len() < usize::from(mp.replica_num) || unverified(state, mp.key()).is_some()

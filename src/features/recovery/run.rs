@@ -12,7 +12,7 @@ use crate::master::moves::meta::{
 };
 use crate::master::moves::replica_meta::add_one;
 use crate::master::moves::replicas::{Deletion, delete_data_replica, makes_way};
-use crate::model::{PartitionKey, PartitionKind, Task};
+use crate::model::{Actor, PartitionKey, PartitionKind, Task};
 use crate::mutants::mutant;
 use crate::plan::capability::MOVES;
 use crate::wire::reply::ApiError;
@@ -39,28 +39,25 @@ pub struct Work {
 
 /// Takes the lost hosts off the partitions, one after the other, and begins one more replica of each
 /// incomplete one. Returns why steps failed.
-pub async fn carry_out(
-    master: &Master,
-    actor: &str,
-    work: &Work,
-) -> BTreeMap<PartitionKey, ApiError> {
+pub async fn carry_out(master: &Master, work: &Work) -> BTreeMap<PartitionKey, ApiError> {
     let (until, failed) = (master.env.now() + WITHIN, Mutex::new(BTreeMap::new()));
     let usable = work.broken.iter().filter(|it| !it.left.is_empty());
     let forced = usable.map(|it| (it, true)).chain(work.missing.iter().map(|it| (it, false)));
     let all = async {
         each(
             &failed,
-            forced.map(|(it, is_forced)| (it.of, take_off(master, actor, it, is_forced))).collect(),
+            forced
+                .map(|(it, is_forced)| (it.of, take_off(master, &Actor::Recover, it, is_forced)))
+                .collect(),
         )
         .await;
         let data = work
             .incomplete
             .iter()
-            .map(|id| ((PartitionKind::Data, *id), add(master, actor, *id, &work.named)));
+            .map(|id| ((PartitionKind::Data, *id), add(master, *id, &work.named)));
         each(&failed, data.collect()).await;
         let meta = work.incomplete_meta.iter();
-        let meta =
-            meta.map(|(id, on)| ((PartitionKind::Meta, *id), add_meta(master, actor, *id, on)));
+        let meta = meta.map(|(id, on)| ((PartitionKind::Meta, *id), add_meta(master, *id, on)));
         each(&failed, meta.collect()).await;
     };
     let _ = master.env.until(until, all).await;
@@ -83,7 +80,7 @@ async fn each<F: Future<Output = Result<(), ApiError>>>(
 /// nothing better is left.
 async fn take_off(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     broken: &Broken,
     is_forced: bool,
 ) -> Result<(), ApiError> {
@@ -130,28 +127,23 @@ async fn take_off(
 }
 
 /// A node that runs gets its replica again.
-async fn add_meta(master: &Master, actor: &str, id: PartitionId, on: &str) -> Result<(), ApiError> {
+async fn add_meta(master: &Master, id: PartitionId, on: &str) -> Result<(), ApiError> {
     let (state, now) = (master.state(), master.env.now().0);
     let is_free = state.meta_partitions.get(&id).is_some_and(|it| !it.has_host(on));
     match master.reports().liveness(PartitionKind::Meta, on, now).is_active() && is_free {
-        true => add_meta_replica(master, actor, id, on).await,
+        true => add_meta_replica(master, &Actor::Recover, id, on).await,
         false if state.moves.contains_key(&(PartitionKind::Meta, id)) => Ok(()),
-        false => add_any_meta_replica(master, actor, id, on).await,
+        false => add_any_meta_replica(master, &Actor::Recover, id, on).await,
     }
 }
 
-async fn add(
-    master: &Master,
-    actor: &str,
-    id: PartitionId,
-    named: &[String],
-) -> Result<(), ApiError> {
+async fn add(master: &Master, id: PartitionId, named: &[String]) -> Result<(), ApiError> {
     let state = master.state();
     match state.data_partitions.get(&id).zip(state.moves.get(&(PartitionKind::Data, id))) {
-        Some(_) if makes_way(&state, id, actor) => {}
-        Some((dp, mv)) if holds_up(dp, mv, named) => abandon(master, actor, mv).await?,
+        Some(_) if makes_way(&state, id, &Actor::Recover) => {}
+        Some((dp, mv)) if holds_up(dp, mv, named) => abandon(master, &Actor::Recover, mv).await?,
         Some(_) => return Ok(()),
         None => {}
     }
-    add_one(master, actor, id).await
+    add_one(master, &Actor::Recover, id).await
 }

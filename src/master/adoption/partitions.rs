@@ -7,7 +7,8 @@ use crate::master::moves::backups::edit_scrub;
 use crate::master::moves::replicas::{asked_now, start};
 use crate::model::own::overdue::Restart;
 use crate::model::{
-    DataPartition, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase, Task,
+    Actor, DataPartition, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind,
+    Phase, Task,
 };
 use crate::plan::adoption::{ACTOR, Group, Step};
 use crate::state::{State, Txn};
@@ -128,7 +129,7 @@ fn take_one(
                 why: "the lost masters had not finished this replica".into(),
                 doubtful: true,
                 cancelled: true,
-                ..asked_now(ACTOR, wall, term)
+                ..asked_now(&Actor::task(ACTOR), wall, term)
             };
             start(txn, mv).map_err(|()| ApiError::internal("a replica is being moved"))?;
         }

@@ -6,7 +6,7 @@
 use super::changes::{make, stamp};
 use super::replicas::stray;
 use crate::master::Master;
-use crate::model::{DataPartition, Ending, Key, Leftover, Move, PartitionKind, Phase, Task};
+use crate::model::{Actor, DataPartition, Ending, Key, Leftover, Move, PartitionKind, Phase, Task};
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::MoveChange;
 use crate::plan::moves::allowed::is_healthy;
@@ -18,7 +18,7 @@ use cfs_master_base::quorum::Quorum;
 ///
 /// # Errors
 /// Its new replica may be all that is left of the partition, or nothing could be committed.
-pub async fn abandon(master: &Master, actor: &str, mv: &Move) -> Result<(), ApiError> {
+pub async fn abandon(master: &Master, actor: &Actor, mv: &Move) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let (id, stamp) = (mv.partition, stamp(master, term, true, 0));
     let before = master.state().data_partitions.get(&id).map(|dp| dp.peers.clone());

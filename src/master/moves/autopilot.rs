@@ -5,7 +5,7 @@ use super::replicas::{asked, performing, start};
 use super::requests::Requests;
 use super::{Deletion, MetaMove};
 use crate::model::{
-    Autopilot, Cause, DataPartition, DecommissionType, Duty, Key, Move, PartitionKind,
+    Actor, Autopilot, Cause, DataPartition, DecommissionType, Duty, Key, Move, PartitionKind,
     RestoreReplica, Task,
 };
 use crate::plan::autopilot::{Decision, Proposal, record_of};
@@ -56,7 +56,7 @@ impl Requests<'_> {
                 {
                     return Err(outdated());
                 }
-                self.claiming(txn, (id, Rank::of(self.actor, Some(duty)), &it.from), |txn| {
+                self.claiming(txn, (id, Rank::of_duty(duty), &it.from), |txn| {
                     is_free(txn).and_then(|()| self.propose_data(txn, it))
                 })?
             }
@@ -67,7 +67,7 @@ impl Requests<'_> {
         if let Some(mv) = txn.read::<Move>(&key) {
             let mut mv = Move {
                 duty: Some(duty),
-                actor: crate::plan::autopilot::actor(duty),
+                actor: Actor::Autopilot(duty),
                 why: it.cause.text().to_owned(),
                 to_disk: it.to_disk.clone(),
                 ..Move::clone(&mv)

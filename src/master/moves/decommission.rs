@@ -6,7 +6,7 @@ use super::requests::{Requests, put_derived};
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::Master;
-use crate::model::{DataPartition, Key, Move, PartitionKey, PartitionKind, Phase};
+use crate::model::{Actor, DataPartition, Key, Move, PartitionKey, PartitionKind, Phase};
 use crate::plan::moves::fields;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::state::{State, Txn};
@@ -117,7 +117,7 @@ async fn stop_repair(
 /// It is in a step that has to end first, or the node does not stop.
 pub(crate) async fn pause_move(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     id: PartitionId,
 ) -> Result<(), ApiError> {
     let state = master.state();
@@ -150,7 +150,7 @@ pub(crate) async fn pause_move(
 /// Nothing could be committed.
 pub async fn cancel_moves(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     ids: &[PartitionId],
 ) -> Result<(), ApiError> {
     let keys: Vec<PartitionKey> = ids.iter().map(|id| (PartitionKind::Data, *id)).collect();
@@ -163,7 +163,7 @@ pub async fn cancel_moves(
 /// Nothing could be committed.
 pub async fn cancel_moves_of(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     keys: &[PartitionKey],
 ) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
@@ -196,7 +196,7 @@ pub async fn cancel_moves_of(
 /// The partition is unknown, or nothing could be committed.
 pub async fn reset_decommission(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     id: PartitionId,
 ) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;

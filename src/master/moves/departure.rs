@@ -2,12 +2,11 @@
 
 use super::backups::edit_scrub;
 use crate::ids::PartitionId;
-use crate::model::{Damage, FindingKind, Key, Leftover, Move, PartitionKind, Retention};
+use crate::model::{Actor, Damage, FindingKind, Key, Leftover, Move, PartitionKind, Retention};
 use crate::mutants::mutant;
 use crate::plan::backups;
 use crate::plan::copies::stale_heir;
 use crate::plan::moves::gate;
-use crate::plan::moves::precedence::RECOVER;
 use crate::state::{State, Txn};
 
 /// `state` still has the old replica of the move, and `txn` has removed it.
@@ -42,7 +41,7 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
     let hosts = Vec::from_iter(dp.hosts.iter().filter(|it| **it != mv.from).cloned());
     if !gate::has_heir(mv) && !mutant!("damage ends with its witness") {
         let old = Vec::from_iter(hosts.iter().filter(|it| **it != mv.to.addr).cloned());
-        let is_chosen = mv.is_forced && mv.actor != RECOVER;
+        let is_chosen = mv.is_forced && mv.actor != Actor::Recover;
         edit_scrub(txn, |it| it.corrupt.inherit(&mut damage, &mv.from, &old, is_chosen));
     }
     // Until they are judged again, any host may be the last one with a version.
@@ -88,21 +87,26 @@ mod small_worlds {
             world.put(Damage { partition, findings: vec![finding], ..Damage::default() });
             let (actor, is_forced, is_verdict) = choose.one([
                 ("autopilot: heal", false, false),
-                (RECOVER, true, false),
+                ("/recover", true, false),
                 ("/dataReplica/delete", false, false),
                 ("/dataReplica/delete", true, true),
             ]);
             let (task, from) = (choose.one([Task::Remove, Task::Replace]), dp.hosts[0].clone());
-            let mut mv = Move { partition, task, from, actor: actor.into(), ..Move::default() };
+            let mut mv =
+                Move { partition, task, from, actor: actor.to_owned().into(), ..Move::default() };
             mv.is_forced = is_forced;
 
             let mut txn = Txn::new(&world.state);
             record(&world.state, &mut txn, &mv, &mut Leftover::default());
             let still_differ = txn.read::<Damage>(&Key::Damage(partition).to_string()).is_some();
             assert_eq!(still_differ, odd != mv.from, "{odd} differs: {mv:?}");
-            edit_scrub(&mut txn, |it: &mut Corrupt| {
+            edit_scrub(&mut txn, |scrub| {
                 let may_be_lost = odd == mv.from && !is_verdict;
-                assert_eq!(it.iter().count(), usize::from(may_be_lost), "{odd} differs: {mv:?}");
+                assert_eq!(
+                    scrub.corrupt.iter().count(),
+                    usize::from(may_be_lost),
+                    "{odd} differs: {mv:?}"
+                );
             });
         });
     }

@@ -6,12 +6,11 @@ use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::Master;
 use crate::model::{
-    DataPartition, DecommissionStatus, DecommissionType, Key, Leftover, Move, PartitionKind, Phase,
-    RestoreReplica, Task,
+    Actor, DataPartition, DecommissionStatus, DecommissionType, Key, Leftover, Move, PartitionKind,
+    Phase, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
 use crate::plan::moves::fields;
-use crate::plan::moves::precedence::ADOPTED;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 
@@ -171,7 +170,7 @@ fn adopt(state: &State, dp: &DataPartition, wall: i64, term: Term) -> Option<Ado
             weight: dp.decommission_weight,
             why: "inherited from another master".into(),
             doubtful: true,
-            ..asked(dp, ADOPTED, wall, term)
+            ..asked(dp, &Actor::GoMaster, wall, term)
         },
     ))))
 }

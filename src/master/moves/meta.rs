@@ -9,7 +9,7 @@ use crate::limits;
 use crate::master::Master;
 use crate::master::live::Live;
 use crate::master::moves::replicas::{commit_request, same_move, wait_for_move, wait_until_free};
-use crate::model::{MetaPartition, Move, PartitionKey, PartitionKind, Task};
+use crate::model::{Actor, MetaPartition, Move, PartitionKey, PartitionKind, Task};
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::meta::{allowed, target};
 use crate::plan::placement::{Random, Selectors};
@@ -116,7 +116,7 @@ pub(super) fn moving() -> ApiError {
 /// finished later.
 pub async fn add_meta_replica(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     id: PartitionId,
     addr: &str,
 ) -> Result<(), ApiError> {
@@ -139,7 +139,7 @@ pub async fn add_meta_replica(
 /// under way; the raft group refused; or the outcome is unknown, and the replica goes later.
 pub async fn delete_meta_replica(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     id: PartitionId,
     addr: &str,
     force: bool,
@@ -163,7 +163,7 @@ pub async fn delete_meta_replica(
 /// No complete replica would stay, a node is too old, or another move is under way.
 pub(crate) async fn force_out_meta_replica(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     id: PartitionId,
     addr: &str,
 ) -> Result<(), ApiError> {
@@ -183,7 +183,7 @@ pub(crate) async fn force_out_meta_replica(
 /// As [`add_meta_replica`].
 pub(crate) async fn add_any_meta_replica(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     id: PartitionId,
     from: &str,
 ) -> Result<(), ApiError> {
@@ -204,7 +204,7 @@ pub(crate) async fn add_any_meta_replica(
 /// group or the node refused.
 pub async fn migrate_meta_replica(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     request: &MetaMove,
 ) -> Result<(), ApiError> {
     migrate_meta_replica_to(master, actor, request, None).await
@@ -213,7 +213,7 @@ pub async fn migrate_meta_replica(
 /// The same, if the planner has `planned` a node for the first attempt, or has found none.
 pub(super) async fn migrate_meta_replica_to(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     request: &MetaMove,
     planned: Option<Result<String, ApiError>>,
 ) -> Result<(), ApiError> {

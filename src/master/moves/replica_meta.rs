@@ -10,8 +10,8 @@ use crate::master::Master;
 use crate::master::cleanup::still_leads;
 use crate::master::version::require_verification;
 use crate::model::{
-    DataPartition, DecommissionStatus, Key, Leftover, Move, PartitionKind, Phase, RestoreReplica,
-    Task,
+    Actor, DataPartition, DecommissionStatus, Key, Leftover, Move, PartitionKind, Phase,
+    RestoreReplica, Task,
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
@@ -129,7 +129,11 @@ fn replica_meta_repairs(master: &Master) -> Vec<(PartitionId, Repair)> {
 ///
 /// # Errors
 /// Another change of its replicas is under way, or no node can take it.
-pub(crate) async fn add_one(master: &Master, actor: &str, id: PartitionId) -> Result<(), ApiError> {
+pub(crate) async fn add_one(
+    master: &Master,
+    actor: &Actor,
+    id: PartitionId,
+) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let to = choose_target(master, id)?;
     let added = commit_request(master, actor, term, |it, txn| {
@@ -208,7 +212,7 @@ async fn repair_one(
                         changed.reset_decommission();
                     }
                     changed.offline_peer_id = from_id.0;
-                    let mv = removal(addr, from_id, asked(&dp, ACTOR, wall, term));
+                    let mv = removal(addr, from_id, asked(&dp, &Actor::task(ACTOR), wall, term));
                     start(txn, mv).map_err(|()| busy())?;
                 }
                 Repair::Expel(addr) => {
@@ -224,7 +228,7 @@ async fn repair_one(
                 }
                 Repair::AddOne => {
                     let to = target.as_deref().unwrap_or_default();
-                    return Requests::now(master, state, ACTOR, term, |it| {
+                    return Requests::now(master, state, &Actor::task(ACTOR), term, |it| {
                         start_adding(it, txn, id, to)
                     });
                 }

@@ -10,7 +10,7 @@ use crate::master::cleanup::still_leads;
 use crate::master::moves::ask::Hosts;
 use crate::master::moves::requests::Requests;
 use crate::model::{
-    Counter, DataPartition, Ending, Leftover, Move, PartitionKey, PartitionKind, Phase,
+    Actor, Counter, DataPartition, Ending, Leftover, Move, PartitionKey, PartitionKind, Phase,
     RestoreReplica, StepTaken, Task,
 };
 use crate::mutants::mutant;
@@ -45,7 +45,7 @@ pub struct Deletion {
 /// finished later.
 pub async fn add_data_replica(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     id: PartitionId,
     addr: &str,
 ) -> Result<(), ApiError> {
@@ -58,7 +58,7 @@ pub async fn add_data_replica(
 /// As there.
 pub(crate) async fn add_compared_data_replica(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     id: PartitionId,
     addr: &str,
 ) -> Result<(), ApiError> {
@@ -71,7 +71,7 @@ pub(crate) async fn add_compared_data_replica(
 /// The node reports no backup; otherwise as [`add_data_replica`].
 pub async fn restore_data_replica(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     id: PartitionId,
     addr: &str,
 ) -> Result<String, ApiError> {
@@ -105,7 +105,7 @@ pub async fn restore_data_replica(
 /// Adds a replica that is created, or restored from a backup on a disk.
 async fn join(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     id: PartitionId,
     addr: &str,
     backup_disk: &str,
@@ -150,7 +150,7 @@ async fn join(
 /// the replica goes later.
 pub async fn delete_data_replica(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     id: PartitionId,
     addr: &str,
     how: Deletion,
@@ -176,7 +176,7 @@ pub async fn delete_data_replica(
 /// Commits what `request` writes. It is checked against the present reports.
 pub(crate) async fn commit_request<T: Send>(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     term: Term,
     request: impl Fn(&Requests<'_>, &mut Txn) -> Result<T, ApiError> + Send + Sync,
 ) -> Result<T, ApiError> {
@@ -305,13 +305,13 @@ pub(crate) fn is_moving(state: &State, id: PartitionId) -> bool {
 }
 
 /// The partition has a queued move that yields to a request of this actor.
-pub(crate) fn makes_way(state: &State, id: PartitionId, actor: &str) -> bool {
+pub(crate) fn makes_way(state: &State, id: PartitionId, actor: &Actor) -> bool {
     let mv = state.moves.get(&(PartitionKind::Data, id));
     mv.is_some_and(|mv| yields(state, mv, Rank::of(actor, None), ""))
 }
 
 /// A new move of a replica of a data partition.
-pub(crate) fn asked(dp: &DataPartition, actor: &str, wall: i64, term: Term) -> Move {
+pub(crate) fn asked(dp: &DataPartition, actor: &Actor, wall: i64, term: Term) -> Move {
     Move {
         kind: PartitionKind::Data,
         partition: dp.partition_id,
@@ -321,9 +321,9 @@ pub(crate) fn asked(dp: &DataPartition, actor: &str, wall: i64, term: Term) -> M
 }
 
 /// The fields of a new move that do not depend on the kind of its partition.
-pub(crate) fn asked_now(actor: &str, wall: i64, term: Term) -> Move {
+pub(crate) fn asked_now(actor: &Actor, wall: i64, term: Term) -> Move {
     Move {
-        actor: actor.to_owned(),
+        actor: actor.clone(),
         asked: wall,
         since: wall,
         term,

@@ -13,7 +13,7 @@ use crate::ids::{NodeId, PartitionId, Term};
 use crate::master::Master;
 use crate::master::version::require_verification;
 use crate::model::{
-    DataPartition, Ending, InternedList, Key, MetaPartition, Move, Origin, PartitionKey,
+    Actor, DataPartition, Ending, InternedList, Key, MetaPartition, Move, Origin, PartitionKey,
     PartitionKind, Phase, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
@@ -36,7 +36,7 @@ use crate::wire::reply::{ApiError, errors, no_node};
 /// Who asks which leader, and the cluster that the transaction is built on.
 pub struct Requests<'a> {
     pub cluster: Cluster<'a>,
-    pub actor: &'a str,
+    pub actor: &'a Actor,
     pub term: Term,
 }
 
@@ -45,7 +45,7 @@ impl Requests<'_> {
     pub(crate) fn now<T>(
         master: &Master,
         state: &State,
-        actor: &str,
+        actor: &Actor,
         term: Term,
         request: impl FnOnce(&Requests<'_>) -> T,
     ) -> T {
@@ -53,7 +53,7 @@ impl Requests<'_> {
         request(&Requests { cluster: master.view_of(state, &rules, &live.reports), actor, term })
     }
 
-    fn parts(&self) -> (&Cluster<'_>, &str, i64, Term) {
+    fn parts(&self) -> (&Cluster<'_>, &Actor, i64, Term) {
         (&self.cluster, self.actor, self.cluster.wall_secs, self.term)
     }
 
@@ -380,7 +380,7 @@ pub(super) fn removal(from: &str, from_id: NodeId, base: Move) -> Move {
 }
 
 /// A new move of a replica of a meta partition.
-fn asked_meta(mp: &MetaPartition, actor: &str, wall: i64, term: Term) -> Move {
+fn asked_meta(mp: &MetaPartition, actor: &Actor, wall: i64, term: Term) -> Move {
     Move {
         kind: PartitionKind::Meta,
         partition: mp.partition_id,

@@ -10,7 +10,7 @@ use crate::master::live::Live;
 use crate::master::moves::changes::{make_unless_overtaken, peers};
 use crate::master::moves::decisions::Decisions;
 use crate::master::moves::requests::Requests;
-use crate::model::{Autopilot, Duty, DutyMode, Move, PartitionKey, PartitionKind, Phase};
+use crate::model::{Actor, Autopilot, Duty, DutyMode, Move, PartitionKey, PartitionKind, Phase};
 use crate::plan::autopilot::{Decision, Pilot, ROUND_INTERVAL, Senses, record_of};
 use crate::plan::cluster::Moment;
 use crate::plan::moves::{Action, AfterAnswer, MoveChange};
@@ -139,7 +139,11 @@ impl Engine {
         let moment = self.moment();
         let mut txn = Txn::new(&moment.state);
         let built = build(
-            &Requests { cluster: moment.view(&self.live.reports), actor: "", term: self.term },
+            &Requests {
+                cluster: moment.view(&self.live.reports),
+                actor: &Actor::default(),
+                term: self.term,
+            },
             &mut txn,
         );
         let (command, index) = (txn.finish("", 0), Index(self.state.applied.0 + 1));

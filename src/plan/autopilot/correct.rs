@@ -1,6 +1,5 @@
 //! Works off the backlog: repairs, further replicas, and replicas in the wrong place.
 
-use super::actor;
 use super::backlog::{Backlog, Entry};
 use super::outages::{OF_ALL, TOGETHER_MIN};
 use super::part::{Flaws, Part, Replica};
@@ -11,7 +10,7 @@ use crate::capability::may_copy_among;
 use crate::cluster::Cluster;
 use crate::copies::{may_hold_only_version, renewal_secs};
 use crate::eligibility::NewReplica;
-use crate::model::{Cause, Duty, PartitionKey, PartitionKind, Task};
+use crate::model::{Actor, Cause, Duty, PartitionKey, PartitionKind, Task};
 use crate::moves::gate::is_kept;
 use crate::moves::meta::allowed::is_time;
 use crate::mutants::mutant;
@@ -39,7 +38,8 @@ fn is_refilled_now(cluster: &Cluster<'_>, key: PartitionKey) -> bool {
         PartitionKind::Meta => 0,
     };
     last.is_some_and(|it| {
-        it.last.actor == actor(Duty::Heal) && it.ended.abs_diff(cluster.wall_secs) >= renewal
+        it.last.actor == Actor::Autopilot(Duty::Heal)
+            && it.ended.abs_diff(cluster.wall_secs) >= renewal
     })
 }
 

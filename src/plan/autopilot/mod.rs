@@ -102,11 +102,6 @@ pub struct Pilot {
     status: Arc<Status>,
 }
 
-/// Who has requested the moves of a duty.
-pub fn actor(duty: Duty) -> String {
-    format!("autopilot: {}", duty.text())
-}
-
 /// The record, or its defaults.
 pub fn record_of(state: &State) -> Arc<Autopilot> {
     state.autopilot.clone().unwrap_or_default()

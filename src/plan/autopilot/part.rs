@@ -236,7 +236,7 @@ impl<'a> Layout<'a> {
         !part.is_some_and(|part| {
             let replaced = self.faulty(&part).map_or("", |it| self.nodes[it.node].addr);
             self.need(&part)
-                .is_some_and(|cause| yields(state, mv, Rank::of("", Some(cause.duty())), replaced))
+                .is_some_and(|cause| yields(state, mv, Rank::of_duty(cause.duty()), replaced))
         })
     }
 

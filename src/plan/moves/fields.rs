@@ -4,11 +4,10 @@
 //! has no move: its fields stay, and drains count it by them.
 
 use super::movable::{Stamp, is_relieved};
-use super::precedence::ADOPTED;
 use super::{MoveChange, ROLLBACKS_MAX};
 use crate::model::{
-    Cause, DataPartition, DecommissionDisk, DecommissionStatus as Status, DecommissionStatusRecord,
-    DecommissionType, Ending, Move, Origin, Phase, RestoreReplica, Task,
+    Actor, Cause, DataPartition, DecommissionDisk, DecommissionStatus as Status,
+    DecommissionStatusRecord, DecommissionType, Ending, Move, Origin, Phase, RestoreReplica, Task,
 };
 use crate::wire::reply::ApiError;
 
@@ -120,7 +119,7 @@ pub(super) fn ended(
                 (DecommissionType::INITIAL, Status::INITIAL);
             dp.decommission_status_update_records.clear();
             dp.is_recover = false;
-            if mv.actor == ADOPTED {
+            if mv.actor == Actor::GoMaster {
                 // v3.5.3 names a source for an added replica too.
                 dp.reset_decommission();
             } else if !dp.decommission_src_addr.is_empty() {

@@ -15,12 +15,12 @@ pub use whole::{permit_cleaning, permit_deletion};
 use super::Ask;
 use super::allowed::{healthy_replica_is_left, is_healthy, is_outside_group};
 use super::movable::{has_old_replica, is_relieved};
-use super::precedence::{ADOPTED, is_automatic};
+use super::precedence::is_automatic;
 use crate::autopilot::{last_sizes, record_of};
 use crate::cluster::Cluster;
 use crate::copies::{holds_only_right_version, may_hold_only_version};
 use crate::life::Life;
-use crate::model::{Autopilot, DataPartition, Duty, Leftover, Move, Phase, Retention, Task};
+use crate::model::{Actor, Autopilot, DataPartition, Duty, Leftover, Move, Phase, Retention, Task};
 use crate::mutants::mutant;
 use crate::origins::{Origins, is_pair_with_copy, was_single};
 use crate::partition::{Partition, leader, life};
@@ -118,7 +118,7 @@ pub(super) fn was_removed_by_go(cluster: &Cluster<'_>, dp: &DataPartition, mv: &
         dp.hosts.iter().any(|host| *host != mv.from && is_healthy(cluster, dp, host))
             && permit(cluster, dp, &mv.from, Basis::Absent).is_ok()
     };
-    mv.actor == ADOPTED
+    mv.actor == Actor::GoMaster
         && !matches!(mv.phase, Phase::Electing | Phase::Leaving | Phase::Deleting)
         && has_old_replica(dp, mv)
         && is_outside_group(cluster, dp, &mv.from)
@@ -129,7 +129,7 @@ pub(super) fn was_removed_by_go(cluster: &Cluster<'_>, dp: &DataPartition, mv: &
 /// A Go master may have removed the old replica from the raft group. If the move ended now, that would stay a host.
 pub fn may_be_expelled(cluster: &Cluster<'_>, mv: &Move) -> bool {
     let dp = cluster.state.data_partitions.get(&mv.partition);
-    dp.filter(|dp| mv.actor == ADOPTED && has_old_replica(&***dp, mv))
+    dp.filter(|dp| mv.actor == Actor::GoMaster && has_old_replica(&***dp, mv))
         .is_some_and(|dp| leader(cluster, &**dp).is_none() || was_removed_by_go(cluster, dp, mv))
 }
 

@@ -7,7 +7,7 @@ use crate::cluster::Cluster;
 use crate::data_partition::lost_its_leader;
 use crate::ids::NodeSetId;
 use crate::model::{
-    DataPartition, DecommissionStatus, DecommissionType, Move, Origin, PartitionKind, Phase,
+    Actor, DataPartition, DecommissionStatus, DecommissionType, Move, Origin, PartitionKind, Phase,
     StepTaken, Task,
 };
 use crate::partition::Partition;
@@ -48,7 +48,7 @@ pub struct DecommissionRequest {
     /// The new replica is compared byte by byte in any case.
     pub verifies_bytes: bool,
     /// The route or background task that asks.
-    pub actor: String,
+    pub actor: Actor,
 }
 
 /// The answer to a request.

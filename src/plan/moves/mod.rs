@@ -103,9 +103,6 @@ pub enum Answer {
     Reached(Reached),
 }
 
-/// Ends the text of a step that has found its target's disk failed.
-pub const DISK_HAS_FAILED: &str = "has I/O errors";
-
 impl From<Result<Reached, ApiError>> for Answer {
     fn from(result: Result<Reached, ApiError>) -> Self {
         result.map_or_else(Answer::No, Answer::Reached)

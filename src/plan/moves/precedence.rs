@@ -9,20 +9,14 @@ use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::life::Life;
 use crate::model::{
-    DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, Displaced, Duty, Move,
-    PartitionKind, Phase, RestoreReplica, Task,
+    Actor, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, Displaced, Duty,
+    Move, PartitionKind, Phase, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
 use crate::partition::life;
 use crate::quorum::Quorum;
 use crate::state::State;
 use crate::waits::Reason;
-
-/// The actors whose moves have a rank of their own.
-pub const RECOVER: &str = "/recover";
-pub const SCRUB_REPAIR: &str = "scrub repair";
-/// The actor of a move that a Go master has begun.
-pub const ADOPTED: &str = "adopted";
 
 /// The most urgent one is the highest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,13 +28,17 @@ pub enum Rank {
 }
 
 impl Rank {
-    pub fn of(actor: &str, duty: Option<Duty>) -> Self {
+    pub fn of(actor: &Actor, duty: Option<Duty>) -> Self {
         match (actor, duty) {
-            (RECOVER, _) => Self::Recover,
-            (SCRUB_REPAIR, _) | (_, Some(Duty::Heal)) => Self::Heal,
+            (Actor::Recover, _) => Self::Recover,
+            (Actor::ScrubRepair, _) | (_, Some(Duty::Heal)) => Self::Heal,
             (_, Some(_)) => Self::Duty,
             (_, None) => Self::Operator,
         }
+    }
+
+    pub fn of_duty(duty: Duty) -> Self {
+        Self::of(&Actor::Autopilot(duty), Some(duty))
     }
 
     pub fn of_move(mv: &Move) -> Self {
@@ -63,7 +61,7 @@ impl Rank {
 
 /// The master has chosen the replica that this move removes.
 pub fn is_automatic(mv: &Move) -> bool {
-    mv.duty.is_some() || mv.actor == SCRUB_REPAIR || mv.origin.kind == DecommissionType::AUTO
+    mv.duty.is_some() || mv.actor == Actor::ScrubRepair || mv.origin.kind == DecommissionType::AUTO
 }
 
 /// Whether the move makes way for a request of this rank that replaces the replica on `replaced`, if any.
@@ -112,7 +110,7 @@ pub fn all_displaced(state: &State) -> impl Iterator<Item = (&Move, Displaced)> 
 /// Its old replica has left, or a Go master may have removed it. Only the move itself can make up for that.
 pub fn outlasts_cancellation(displaced: &Displaced, dp: &DataPartition) -> bool {
     displaced.mv.task.is_decommission()
-        && (!dp.has_host(&displaced.mv.from) || displaced.mv.actor == ADOPTED)
+        && (!dp.has_host(&displaced.mv.from) || displaced.mv.actor == Actor::GoMaster)
 }
 
 /// Marks the partition again, and returns the move. Its attempts and waits are reset.
@@ -147,7 +145,7 @@ pub fn requeue(
 
 /// What a displaced move waits for.
 pub fn waits_behind(first: &Move) -> Reason {
-    Reason::Displaced { by: first.number, actor: first.actor.clone() }
+    Reason::Displaced { by: first.number, actor: first.actor.to_string() }
 }
 
 #[cfg(test)]

@@ -7,8 +7,8 @@ use super::{Action, Answer, Ask, MoveChange, PATIENCE_SECS};
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, VolumeId};
 use crate::model::{
-    DataPartition, Ending, GroupVersion, PartitionStatus, Phase, ReplicaDisk, RestoreReplica, Task,
-    Volume, VolumeStatus,
+    Actor, DataPartition, Ending, GroupVersion, PartitionStatus, Phase, ReplicaDisk,
+    RestoreReplica, Task, Volume, VolumeStatus,
 };
 use crate::partition::Partition;
 use crate::wire::peer::Peer;
@@ -396,10 +396,10 @@ fn a_cancelled_relay_keeps_the_new_replica_when_the_old_one_has_left() {
 
 #[test]
 fn a_move_back_to_its_own_node_does_not_take_the_new_replica_for_the_old_one() {
-    for (actor, cancelled) in [("", true), (super::precedence::ADOPTED, false)] {
+    for (actor, cancelled) in [(Actor::default(), true), (Actor::GoMaster, false)] {
         let own = node(3);
         let mut stage = Stage::new(3).lack(&own).ask_for(Task::Replace, Phase::Joining, &own, &own);
-        stage.mv.iter_mut().for_each(|it| (it.actor, it.cancelled) = (actor.into(), cancelled));
+        stage.mv.iter_mut().for_each(|it| (it.actor, it.cancelled) = (actor.clone(), cancelled));
         stage.hear_after(6);
         assert_step!(stage.well(), Action::Ask(Ask::AddMember { .. }));
         assert_eq!(stage.next(), Action::Ask(Ask::Create { on: own }), "{actor}");
@@ -410,7 +410,7 @@ fn a_move_back_to_its_own_node_does_not_take_the_new_replica_for_the_old_one() {
 fn a_cancelled_move_of_a_go_master_goes_on_if_the_old_replica_was_expelled() {
     for is_expelled in [false, true] {
         let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(3), "");
-        stage.mv.iter_mut().for_each(|it| it.actor = super::precedence::ADOPTED.into());
+        stage.mv.iter_mut().for_each(|it| it.actor = Actor::GoMaster);
         stage.members.retain(|it| !is_expelled || *it != node(3));
         stage.hear();
         stage.happen(&Event::Cancel);
@@ -425,7 +425,7 @@ fn a_move_of_a_go_master_neither_ends_nor_begins_without_a_raft_leader() {
     for (replicas, is_cancelled) in [(2, true), (3, true), (3, false)] {
         let mut stage = Stage::new(replicas).ask_for(Task::Replace, Phase::Waiting, &node(1), "");
         for mv in stage.mv.iter_mut() {
-            (mv.actor, mv.cancelled) = (super::precedence::ADOPTED.into(), is_cancelled);
+            (mv.actor, mv.cancelled) = (Actor::GoMaster, is_cancelled);
         }
         stage.pass(1_000);
         stage.hear_but(&nodes(&[2, 3]));

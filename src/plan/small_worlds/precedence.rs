@@ -3,15 +3,15 @@
 use super::node;
 use crate::model::{Displaced, Duty, Move, PartitionKind, Phase};
 use crate::moves::precedence;
-use crate::moves::precedence::{RECOVER, Rank, SCRUB_REPAIR, yields};
+use crate::moves::precedence::{Rank, yields};
 use crate::world::World;
 use crate::world::choices::for_all;
 
 /// With their places in "Order of precedence" of the autopilot's page.
 const ACTORS: [(u8, &str, Option<Duty>); 8] = [
-    (1, RECOVER, None),
+    (1, "/recover", None),
     (2, "autopilot", Some(Duty::Heal)),
-    (2, SCRUB_REPAIR, None),
+    (2, "scrub repair", None),
     (3, "/dataPartition/decommission", None),
     (4, "autopilot", Some(Duty::Replicas)),
     (4, "autopilot", Some(Duty::Space)),
@@ -27,14 +27,15 @@ fn only_a_queued_move_makes_way_and_only_for_a_higher_rank() {
         let mv = Move {
             kind: PartitionKind::Data,
             partition: dp.partition_id,
-            actor: actor.into(),
+            actor: actor.to_owned().into(),
             duty,
             from: node(choose.one(0..2)),
             failures: choose.one(0..2),
             phase: choose.one([Phase::Waiting, Phase::Joining, Phase::Verifying, Phase::Leaving]),
             ..Move::default()
         };
-        let makes_way = yields(&world.state, &mv, Rank::of(new.1, new.2), &node(0));
+        let makes_way =
+            yields(&world.state, &mv, Rank::of(&new.1.to_owned().into(), new.2), &node(0));
         let is_outranked = mv.phase == Phase::Waiting && new.0 < place;
         let does_the_same = mv.from == node(0) && mv.failures == 0;
         assert!(is_outranked || !makes_way, "{new:?} displaces {mv:?}");

@@ -6,7 +6,7 @@ use crate::checks::{Violation, copies};
 use crate::nodes::{Fleet, Kind, NodeView, Write};
 use crate::world::entropy::Stream;
 use cfs_master::ids::PartitionId;
-use cfs_master::model::{Move, PartitionKey, PartitionKind, Phase, Task};
+use cfs_master::model::{Actor, Move, PartitionKey, PartitionKind, Phase, Task};
 use cfs_master::plan::fence;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,7 +79,7 @@ fn was_expelled(fleet: &Fleet, mv: &Move) -> bool {
         let part = node.parts.get(&mv.partition.0).filter(|_| node.kind == Kind::Data);
         part.is_some_and(|it| it.peers.iter().all(|peer| peer.addr != mv.from))
     };
-    mv.actor == "adopted" && fleet.dump().iter().any(lacks_it)
+    mv.actor == Actor::GoMaster && fleet.dump().iter().any(lacks_it)
 }
 
 fn is_fenced(state: &State, (kind, id): PartitionKey) -> bool {

@@ -10,7 +10,7 @@ use cfs_master::ids::{Index, Term};
 use cfs_master::master::live::Live;
 use cfs_master::master::moves::decisions::Decisions;
 use cfs_master::master::moves::requests::Requests;
-use cfs_master::model::{Move, Phase};
+use cfs_master::model::{Actor, Move, Phase};
 use cfs_master::plan::cluster::{Cluster, Moment};
 use cfs_master::plan::rules::Rules;
 use cfs_master::state::{Outcome, State, Txn};
@@ -84,7 +84,10 @@ impl Scene {
         let (moment, mut store) = (self.moment(), self.store());
         let cluster: Cluster<'_> = moment.view(&store.live.reports);
         let mut txn = Txn::new(&moment.state);
-        let built = build(&Requests { cluster, actor: "operator", term: store.term }, &mut txn)?;
+        let built = build(
+            &Requests { cluster, actor: &Actor::task("operator"), term: store.term },
+            &mut txn,
+        )?;
         if txn.is_empty() {
             return Ok(built);
         }

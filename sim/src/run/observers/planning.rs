@@ -16,7 +16,7 @@ use crate::checks::{
 use crate::nodes::Fleet;
 use crate::tally;
 use cfs_master::master::live::Live;
-use cfs_master::model::{Duty, Move, PartitionKind, Phase};
+use cfs_master::model::{Actor, Duty, Move, PartitionKind, Phase};
 use cfs_master::plan::autopilot::record_of;
 use cfs_master::plan::cluster::Moment;
 use cfs_master::plan::rules::Rules;
@@ -232,7 +232,7 @@ fn chosen(
     let has_begun = matches!(mv.phase, Phase::Joining | Phase::Leaving)
         && old.is_none_or(|it| it.phase == Phase::Waiting);
     // A meta plan names the targets that the master has chosen for it.
-    let is_chosen = !mv.to_given || mv.actor == "balance meta nodes";
+    let is_chosen = !mv.to_given || mv.actor == Actor::MetaBalance;
     if mv.duty.is_some() && old.is_none() {
         let is_paid = record_of(last).pending.iter().any(|it| it.partition == mv.partition);
         if mv.duty == Some(Duty::Balance) {

@@ -1,8 +1,7 @@
 //! Changes of nodes and settings that a choice may not have seen, because it was made before they were committed.
 
 use crate::checks::diff::changes;
-use cfs_master::model::Move;
-use cfs_master::plan::moves::drain::meta::ACTOR as META_DRAIN;
+use cfs_master::model::{Actor, Move};
 use cfs_master::state::State;
 use std::time::Duration;
 
@@ -39,7 +38,7 @@ impl RecentChanges {
     /// The request for a drain changes its node, and the first moves follow at once. They cannot precede it.
     pub fn may_be_unknown_to(&self, mv: &Move) -> bool {
         let is_its_cause =
-            |it: &Change| mv.actor == META_DRAIN && it.meta_node.as_ref() == Some(&mv.from);
+            |it: &Change| mv.actor == Actor::MetaDrain && it.meta_node.as_ref() == Some(&mv.from);
         !self.0.iter().all(is_its_cause)
     }
 }

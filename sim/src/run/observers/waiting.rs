@@ -4,9 +4,8 @@ use super::planning::Leader;
 use crate::checks::deletions::is_finally_deleted;
 use crate::checks::ground::Ground;
 use crate::checks::waits::{Stated, Work};
-use cfs_master::model::{Brake, Duty, Ending, Move, PartitionKey, PartitionKind, Phase};
+use cfs_master::model::{Actor, Brake, Duty, Ending, Move, PartitionKey, PartitionKind, Phase};
 use cfs_master::plan::autopilot::record_of;
-use cfs_master::plan::moves::precedence::{RECOVER, SCRUB_REPAIR};
 use cfs_master::plan::waits::{Awaits, Reason};
 
 pub fn stated(ground: &Ground<'_>, Leader { live, .. }: &Leader<'_>) -> Vec<Stated> {
@@ -57,7 +56,7 @@ fn lacking<'a>(ground: &Ground<'a>, addr: &'a str) -> impl Iterator<Item = Parti
             && mv.from != addr
             && has_source
             && mv.duty != Some(Duty::Heal)
-            && ![RECOVER, SCRUB_REPAIR].contains(&&*mv.actor)
+            && ![Actor::Recover, Actor::ScrubRepair].contains(&mv.actor)
     };
     let needed = data.chain(meta).filter(|(.., volume)| {
         state.volumes.get(volume).is_some_and(|it| !is_finally_deleted(it))

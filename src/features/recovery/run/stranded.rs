@@ -8,8 +8,7 @@ use crate::ids::{PartitionId, Term};
 use crate::master::cleanup::still_leads;
 use crate::master::replica::Replicas;
 use crate::master::{Master, probes};
-use crate::model::{DataPartition, Duty};
-use crate::plan::autopilot::actor;
+use crate::model::{Actor, DataPartition, Duty};
 use crate::wire::reply::{ApiError, errors};
 use futures::stream::{self, StreamExt};
 use std::collections::BTreeMap;
@@ -78,7 +77,7 @@ async fn take_step(
         from = broken.left[0],
         "rebuilding a raft group from its last running replica; the other replicas stay as backups"
     );
-    take_off(master, &actor(Duty::Heal), broken, true).await
+    take_off(master, &Actor::Autopilot(Duty::Heal), broken, true).await
 }
 
 async fn lead_alone(

@@ -7,11 +7,10 @@ use crate::master::Master;
 use crate::master::leaders::take_lead_from_hidden;
 use crate::master::moves::decommission::{Marked, mark_in};
 use crate::master::moves::replicas::makes_way;
-use crate::model::{Damage, DecommissionType, Key, PartitionKind};
+use crate::model::{Actor, Damage, DecommissionType, Key, PartitionKind};
 use crate::plan::copies::may_hold_only_version;
 use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
-use crate::plan::moves::precedence::SCRUB_REPAIR;
 use crate::wire::reply::ApiError;
 
 /// A repair goes before the decommissions that operators ask for.
@@ -30,8 +29,8 @@ pub async fn act(master: &Master, term: Term) {
             continue;
         }
         take_lead_from_hidden(master, term, dp).await;
-        let is_free =
-            !moment.state.moves.contains_key(&key) || makes_way(&moment.state, *id, SCRUB_REPAIR);
+        let is_free = !moment.state.moves.contains_key(&key)
+            || makes_way(&moment.state, *id, &Actor::ScrubRepair);
         let is_safe = |host: &String| !may_hold_only_version(&moment.state, dp, host);
         if damage.repairs.first().is_some_and(is_safe) && is_free {
             match replace_one(master, *id, term).await {
@@ -47,7 +46,7 @@ pub async fn act(master: &Master, term: Term) {
 async fn replace_one(master: &Master, id: PartitionId, term: Term) -> Result<(), ApiError> {
     Branch::RepairOrdered.reach();
     let wall = master.env.wall().secs();
-    let started = master.commit(SCRUB_REPAIR, |state, txn| {
+    let started = master.commit(&Actor::ScrubRepair, |state, txn| {
         let damage = txn.read::<Damage>(&Key::Damage(id).to_string());
         let Some(mut damage) = damage.as_deref().cloned().filter(|it| !it.repairs.is_empty()) else { return Ok(()) };
         let request = DecommissionRequest {
@@ -57,7 +56,7 @@ async fn replace_one(master: &Master, id: PartitionId, term: Term) -> Result<(),
             term: generation(wall),
             condition: format!("scrubRepair_dp({id})"),
             verifies_bytes: true,
-            actor: SCRUB_REPAIR.into(),
+            actor: Actor::ScrubRepair,
             ..DecommissionRequest::default()
         };
         match mark_in(master, state, txn, id, &request, term) {

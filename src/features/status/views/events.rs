@@ -1,7 +1,7 @@
 //! One list of what has happened: the journal, the moves, and operators' requests.
 
 use crate::features::status::rules::journal::Entry;
-use crate::model::{Audited, Ending, Move, PastMove};
+use crate::model::{Actor, Audited, Ending, Move, PastMove};
 use crate::state::State;
 use crate::view::units::{age, size};
 use serde::{Deserialize, Serialize};
@@ -91,8 +91,10 @@ impl Source<'_> {
                 let (what, names) = of_move(state, mv);
                 let by = match mv.duty {
                     Some(duty) => format!("the autopilot ({}), because {}", duty.text(), mv.why),
-                    None if mv.actor.starts_with('/') => format!("a request to {}", mv.actor),
-                    None => mv.actor.clone(),
+                    None if matches!(mv.actor, Actor::Route(_) | Actor::Recover) => {
+                        format!("a request to {}", mv.actor)
+                    }
+                    None => mv.actor.to_string(),
                 };
                 (
                     format!("move-{}", mv.number),

@@ -13,7 +13,7 @@ use crate::master::moves::decommission::{
 use crate::master::moves::displace;
 use crate::master::moves::replicas::is_moving;
 use crate::master::moves::requests::Requests;
-use crate::model::{DecommissionDisk, DecommissionStatus, IgnoredPartition, PartitionKind};
+use crate::model::{Actor, DecommissionDisk, DecommissionStatus, IgnoredPartition, PartitionKind};
 use crate::plan::maintenance::maintained;
 use crate::plan::moves::disks::{self, DiskKey, Tally};
 use crate::plan::moves::drain::broken::{self, Remedy};
@@ -23,7 +23,7 @@ use crate::wire::reply::ApiError;
 
 pub use disk::DiskDecommission;
 
-const ACTOR: &str = "disk decommission";
+const ACTOR: &Actor = &Actor::DiskDrain;
 
 /// Queues the drain of a disk.
 ///
@@ -31,7 +31,7 @@ const ACTOR: &str = "disk decommission";
 /// The planner refuses it, or the commit fails.
 pub async fn decommission_disk(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     request: &DiskDecommission,
 ) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
@@ -159,7 +159,7 @@ async fn retry_skipped(
 /// The drain has ended, or the commit fails.
 pub async fn pause_disk(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     addr: &str,
     disk: &str,
 ) -> Result<Vec<PartitionId>, ApiError> {
@@ -187,7 +187,7 @@ pub async fn pause_disk(
 /// A commit fails.
 pub async fn cancel_disk(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     addr: &str,
     disk: &str,
 ) -> Result<(), ApiError> {
@@ -231,7 +231,9 @@ async fn drain_broken_disks(master: &Master, term: Term) {
                 None => {}
                 Some(Remedy::Replicas(ids)) => move_broken_replicas(master, addr, &ids, term).await,
                 Some(Remedy::Disk(request)) => {
-                    if let Err(why) = decommission_disk(master, "bad disk", &request).await {
+                    if let Err(why) =
+                        decommission_disk(master, &Actor::task("bad disk"), &request).await
+                    {
                         tracing::info!(addr, disk = request.disk, %why, "failed to queue the drain of a broken disk; will retry");
                     }
                 }

@@ -8,7 +8,7 @@ use crate::master::moves::meta::{
     end_meta_recoveries, migrate_meta_replica_to, preview_meta_moves,
 };
 use crate::master::moves::requests::Requests;
-use crate::model::{EmptyNode, Key, PartitionKind};
+use crate::model::{Actor, EmptyNode, Key, PartitionKind};
 use crate::plan::autopilot::{Drains, Refusal};
 use crate::plan::moves::ASK_AGAIN_AFTER;
 use crate::plan::moves::drain::meta::{self as drain, Known, Step};
@@ -89,7 +89,7 @@ impl Drop for Working<'_> {
 /// been.
 pub async fn migrate_meta_node(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     request: &MetaNodeDecommission,
 ) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
@@ -243,12 +243,12 @@ async fn serve_goal(master: &Master, addr: &str, term: Term) -> Result<(), ApiEr
         return Ok(());
     }
     let serve = |state: &State, txn: &mut Txn| {
-        Requests::now(master, state, drain::ACTOR, term, |it| it.drain_meta_node(txn, addr))
+        Requests::now(master, state, &Actor::MetaDrain, term, |it| it.drain_meta_node(txn, addr))
     };
     let state = master.state();
     // Most rounds have nothing to commit.
     if serve(&state, &mut Txn::new(&state)) {
-        master.commit(drain::ACTOR, |state, txn| Ok(serve(state, txn))).await?;
+        master.commit(&Actor::MetaDrain, |state, txn| Ok(serve(state, txn))).await?;
         master.moves.tell();
     }
     Ok(())

@@ -4,7 +4,7 @@ use super::disks::{cancel_disk, pause_disk, record};
 use crate::ids::{PartitionId, Term};
 use crate::marks::Branch;
 use crate::master::Master;
-use crate::model::{DataNode, DecommissionStatus, PartitionKind};
+use crate::model::{Actor, DataNode, DecommissionStatus, PartitionKind};
 use crate::plan::moves::disks::{Tally, is_given_up};
 use crate::plan::moves::drain::node::{self, Step};
 use crate::wire::reply::ApiError;
@@ -18,7 +18,7 @@ pub use node::NodeDecommission;
 /// The planner refuses it, or the commit fails.
 pub async fn decommission_data_node(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     request: &NodeDecommission,
 ) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
@@ -88,7 +88,7 @@ async fn remove(master: &Master, node: &DataNode, given_up: bool) -> Result<(), 
 /// The node is unknown, or the commit fails.
 pub async fn pause_data_node(
     master: &Master,
-    actor: &str,
+    actor: &Actor,
     addr: &str,
 ) -> Result<Vec<PartitionId>, ApiError> {
     let wall = master.env.wall().secs();
@@ -107,7 +107,7 @@ pub async fn pause_data_node(
 ///
 /// # Errors
 /// The node is unknown, or a commit fails.
-pub async fn cancel_data_node(master: &Master, actor: &str, addr: &str) -> Result<(), ApiError> {
+pub async fn cancel_data_node(master: &Master, actor: &Actor, addr: &str) -> Result<(), ApiError> {
     let disks = master.commit(actor, |_, txn| Ok(node::cancel(txn, addr)?)).await?;
     for disk in node::unfinished(&master.state(), addr, &disks) {
         cancel_disk(master, actor, addr, &disk).await?;

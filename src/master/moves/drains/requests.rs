@@ -7,7 +7,7 @@ use crate::master::moves::import::read_move;
 use crate::master::moves::requests::Requests;
 use crate::model::balance::status;
 use crate::model::{
-    BalancePlan, DecommissionDisk, EmptyNode, IgnoredPartition, Key, PartitionKind,
+    Actor, BalancePlan, DecommissionDisk, EmptyNode, IgnoredPartition, Key, PartitionKind,
 };
 use crate::plan::autopilot::Drains;
 use crate::plan::moves::drain::{disk, meta};
@@ -70,7 +70,7 @@ impl Requests<'_> {
         if !meta::goals(state).contains(addr) {
             return false;
         }
-        let requests = Requests { actor: meta::ACTOR, ..*self };
+        let requests = Requests { actor: &Actor::MetaDrain, ..*self };
         let mut started = Vec::new();
         for (partition, target) in meta::round(cluster, &mut Drains::new(cluster), addr) {
             let to = target.ok().and_then(|to| state.peer(PartitionKind::Meta, &to));
@@ -89,7 +89,7 @@ impl Requests<'_> {
         };
         let next = meta::plan::followed(cluster, &plan, addr, &started);
         if next.status == status::DONE && txn.meta_node_by_addr(addr).is_some() {
-            txn.put(meta::removal(addr, meta::ACTOR, cluster.wall_secs, self.term));
+            txn.put(meta::removal(addr, &Actor::MetaDrain, cluster.wall_secs, self.term));
         }
         let has_changed = next != *plan;
         if has_changed {

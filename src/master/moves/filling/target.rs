@@ -14,12 +14,11 @@ use crate::nodes::CallError;
 use crate::plan::capability::Capability;
 use crate::plan::compare::wanted;
 use crate::plan::copies::{is_condemned, is_stale};
-use crate::plan::moves::DISK_HAS_FAILED;
 use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
-use crate::wire::reply::{ApiError, errors};
+use crate::wire::reply::{ApiError, Lack, errors};
 use crate::wire::request::{Extent, RecoverDataReplicaMetaRequest, StopDataPartitionRepairRequest};
 use crate::wire::task::Subject;
 use bytes::Bytes;
@@ -151,8 +150,8 @@ impl<'a> Target<'a> {
         let has_failed =
             self.read_error().await.is_some_and(|it| it.contains("input/output error"));
         if has_failed && !mutant!("a replica on a failed disk is reloaded") {
-            let why = format!("the disk on {} {DISK_HAS_FAILED}", self.addr());
-            return Err(ApiError::internal(why));
+            let why = format!("the disk on {} has I/O errors", self.addr());
+            return Err(ApiError::internal(why).for_lack_of(Lack::WorkingDisk));
         }
         let state = self.master.state();
         let dp = state

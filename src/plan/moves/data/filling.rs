@@ -11,14 +11,12 @@ use crate::fence;
 use crate::life::Life;
 use crate::model::{DataPartition, Ending, PartitionKind, PartitionStatus, Phase};
 use crate::moves::room::{RESERVED_WITHIN, lacks_room, may_be_reserved};
-use crate::moves::{
-    Action, Ask, DISK_HAS_FAILED, MoveChange, UPGRADE_FIRST, allowed, finish, wait,
-};
+use crate::moves::{Action, Ask, MoveChange, UPGRADE_FIRST, allowed, finish, wait};
 use crate::mutants::mutant;
 use crate::partition::{is_lost, life};
 use crate::quorum::Quorum;
 use crate::waits::Reason;
-use crate::wire::reply::ApiError;
+use crate::wire::reply::{ApiError, Lack};
 use std::time::Duration;
 
 pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Action {
@@ -122,12 +120,11 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
         };
     }
     // A node need not report its disk after one error, and no retry can succeed.
-    let is_hopeless = |why: &String| why.ends_with(DISK_HAS_FAILED);
-    if let Some(why) = view.failing_for(Duration::ZERO).map(|it| it.to_string()).filter(is_hopeless)
+    if let Some(why) = view.failing_for(Duration::ZERO).filter(|it| it.lacks(Lack::WorkingDisk))
         && old.holds()
         && !from.iter().all(is_damaged)
     {
-        return give_up(why);
+        return give_up(why.to_string());
     }
     let patience = match mv.phase {
         Phase::Repairing => cluster.state.settings.effective_dp_repair_time_out(),

@@ -3,7 +3,7 @@
 use super::disk::DiskDecommission;
 use super::{generation, is_in_progress};
 use crate::ids::PartitionId;
-use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, DecommissionType};
+use crate::model::{Actor, DataNode, DecommissionDisk, DecommissionStatus, DecommissionType};
 use crate::moves::disks::on_disk;
 use crate::moves::mark::DecommissionRequest;
 use crate::state::State;
@@ -75,7 +75,7 @@ pub fn request_for(addr: &str, id: PartitionId, wall_secs: i64) -> DecommissionR
         kind: DecommissionType::AUTO,
         term: generation(wall_secs),
         condition: format!("autoDecommission_dp({id})"),
-        actor: "bad disk".into(),
+        actor: Actor::task("bad disk"),
         ..DecommissionRequest::default()
     }
 }

@@ -6,7 +6,7 @@ use super::{
 use crate::ids::PartitionId;
 use crate::limits;
 use crate::model::{
-    DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
+    Actor, DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
     IgnoredPartition, Key, Record,
 };
 use crate::moves::disks::{Tally, is_on, on_disk, skipped_on, status_with};
@@ -156,7 +156,7 @@ pub fn request_for(disk: &DecommissionDisk, id: PartitionId) -> DecommissionRequ
         kind: disk.decommission_type,
         term: disk.decommission_term,
         condition: format!("disk({name})_{kind}_dp({id})"),
-        actor: "disk decommission".into(),
+        actor: Actor::DiskDrain,
         ..DecommissionRequest::default()
     }
 }

@@ -24,9 +24,6 @@ use crate::waits::Reason;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 
-/// Of the moves that [`round`] proposes.
-pub const ACTOR: &str = "meta node drain";
-
 /// Partitions that move when the request does not say how many.
 pub const COUNT_DEFAULT: usize = 3;
 

@@ -2,13 +2,14 @@
 //!
 //! Its destinations are a forecast until a move begins.
 
-use super::{ACTOR, target};
+use super::target;
 use crate::autopilot::{Drains, Refusal};
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::model::balance::{kind, status};
 use crate::model::{
-    BalancePlan, Ending, MetaPartition, PartitionBalance, PartitionKind, PastMove, ReplicaBalance,
+    Actor, BalancePlan, Ending, MetaPartition, PartitionBalance, PartitionKind, PastMove,
+    ReplicaBalance,
 };
 use crate::moves::meta::size::MetaSizes;
 use crate::state::State;
@@ -135,7 +136,7 @@ fn follow(state: &State, id: PartitionId, it: &mut ReplicaBalance, begun: Option
     let is_there = state.meta_partitions.get(&id).is_some_and(|mp| mp.has_host(&it.source));
     let stopped = || {
         let last = state.past_moves.values().rfind(|past| (past.kind, past.partition) == key)?;
-        (last.last.actor == ACTOR && last.ending != Ending::Done).then(|| failure(last))
+        (last.last.actor == Actor::MetaDrain && last.ending != Ending::Done).then(|| failure(last))
     };
     let (status, msg) = match (begun.or(in_flight.map(|mv| mv.to.addr.as_str())), &*it.status) {
         (Some(to), _) => {
