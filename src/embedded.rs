@@ -1,10 +1,12 @@
 //! A master without an HTTP port, and with only some of the leader's tasks, for dense simulated runs.
 
-use crate::api::server::Privileged;
-use crate::api::{service::Service, table};
+use crate::api::connection::server::Privileged;
+use crate::api::routing::table;
+use crate::api::service::Service;
 use crate::config::Config;
 use crate::env::{BoxFuture, Env};
-use crate::master::{Master, heartbeat};
+use crate::master::Master;
+use crate::master::nodes::heartbeat;
 use crate::start;
 use axum::body::{Body, to_bytes};
 use bytes::Bytes;

@@ -23,7 +23,7 @@
 //! * [`master`]: the operations of the master, and the background tasks of the leader. No HTTP.
 //! * [`api`]: the HTTP server: routes, parameters, authentication, handlers.
 //! * [`features`]: what a cluster can do besides storing files. Each has all these layers itself.
-//! * [`import`], [`restore`], [`rebuild`]: make the store of a new master while none runs.
+//! * [`offline`]: makes the store of a new master while none runs.
 //! * [`start`]: starts a master from an [`mod@env`] and a [`config`].
 //! * [`stand_ins`]: fake storage nodes, for tests and `cfs-master dev`.
 //! * [`observe`]: logs and process metrics. [`mutants`]: planted bugs, which no release has.
@@ -42,7 +42,7 @@ pub mod master;
 pub mod mutants;
 pub mod nodes;
 pub mod observe;
-mod offline;
+pub mod offline;
 pub mod stand_ins;
 pub mod start;
 pub mod verifier;
@@ -56,7 +56,6 @@ pub use cfs_master_plan as plan;
 pub use cfs_master_raft as raft;
 pub use cfs_master_state as state;
 pub use cfs_master_wire as wire;
-pub use offline::{import, rebuild, restore};
 
 #[cfg(doctest)]
 #[doc = include_str!("../docs/reference/library.md")]

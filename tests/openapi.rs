@@ -8,8 +8,8 @@ mod bench;
 mod nets;
 
 use bench::{Answer, Bench, Sent};
-use cfs_master::api::route::{self, Input, Route, Type};
-use cfs_master::api::table::{TOPICS, routes};
+use cfs_master::api::routing::route::{self, Input, Route, Type};
+use cfs_master::api::routing::table::{TOPICS, routes};
 use http::Method;
 use proptest::prelude::*;
 use proptest::strategy::Union;

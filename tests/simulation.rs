@@ -4,9 +4,10 @@
 #[cfg(not(madsim))]
 compile_error!("the simulation needs --cfg madsim: unset RUSTFLAGS, or add that flag to it");
 
-use cfs_sim::run::options::Options;
 use cfs_sim::run::report::Verdict;
-use cfs_sim::run::{cpu_limit, execute, scenario, seed};
+use cfs_sim::run::setup::options::Options;
+use cfs_sim::run::setup::{scenario, seed};
+use cfs_sim::run::{cpu_limit, execute};
 use std::alloc::System;
 use std::process::Command;
 

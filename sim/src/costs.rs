@@ -1,21 +1,21 @@
 //! The lasting work of a leader with 100,000 data partitions. `ci/costs` counts its instructions, and
 //! `cargo bench --bench costs` its CPU time.
 
-use cfs_master::api::guard::Principal;
+use cfs_master::api::access::guard::Principal;
 use cfs_master::env::storage::Pair;
-use cfs_master::features::answers::rules::{health, stops};
+use cfs_master::features::diagnostics::rules::{health, stops};
 use cfs_master::go;
 use cfs_master::ids::{Index, NodeId, NodeSetId, PartitionId, VolumeId};
-use cfs_master::master::rights;
+use cfs_master::master::access::rights;
 use cfs_master::model::{
     DataNode, DataPartition, MediaType, PartitionKind, Proof, Record, ReplicaDisk, Right, Role,
     StorageClass, User, Volume,
 };
 use cfs_master::plan::cluster::Moment;
-use cfs_master::plan::data_partition::check_volume;
-use cfs_master::plan::reports::{Repeats, Reports, apply_data_heartbeat};
-use cfs_master::plan::rules::Rules;
-use cfs_master::plan::statistics::{Statistics, refresh};
+use cfs_master::plan::cluster::reports::{Repeats, Reports, apply_data_heartbeat};
+use cfs_master::plan::cluster::settings::Rules;
+use cfs_master::plan::cluster::statistics::{Statistics, refresh};
+use cfs_master::plan::volumes::data_partition::check_volume;
 use cfs_master::state::{State, Txn, digest_of_stored};
 use cfs_master::view::client;
 use cfs_master::wire::opcode::Opcode;

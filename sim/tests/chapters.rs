@@ -18,7 +18,7 @@ mod lab;
 mod play;
 
 use cfs_master::env::{Env, Purpose};
-use cfs_sim::run::start;
+use cfs_sim::run::setup::start;
 use cfs_sim::world::{self, Crash, HostId, World};
 use lab::Place;
 use play::Chapter;

@@ -7,29 +7,28 @@ mod mirror;
 pub(crate) mod pending;
 pub(crate) mod run;
 
-use super::audit;
-use super::bodies::Bodies;
-use super::cache::ResponseCache;
-use super::client::Client;
-use super::decide::{Decision, decide, is_limited, suits_outsider};
-use super::follower_views;
-use super::guard::{Guard, Principal};
-use super::joined::Joined;
-use super::limiter::{Limiter, Verdict};
+use super::access::audit;
+use super::access::guard::{Guard, Principal};
+use super::connection::bodies::Bodies;
+use super::connection::client::Client;
+use super::forwarding::decide::{Decision, decide, is_limited, suits_outsider};
+use super::forwarding::waiting::Waiting;
+use super::forwarding::{follower_views, proxy};
+use super::load::cache::ResponseCache;
+use super::load::joined::Joined;
+use super::load::limiter::{Limiter, Verdict};
 use super::load::lists::Lists;
-use super::long_reads::LongReads;
-use super::params::Params;
-use super::proxy;
-use super::reply::{ACCEPT_ENCODING, Reply, refusal};
-use super::request::Ctx;
-use super::route::{Effect, Route, Served};
-use super::scrutiny;
-use super::share::{Place, Shares};
-use super::timings::{self, Timings};
-use super::waiting::Waiting;
-use super::workers::Workers;
+use super::load::long_reads::LongReads;
+use super::load::share::{Place, Shares};
+use super::load::timings::{self, Timings};
+use super::load::workers::Workers;
+use super::routing::extra_params;
+use super::routing::params::Params;
+use super::routing::reply::{ACCEPT_ENCODING, Reply, refusal};
+use super::routing::request::Ctx;
+use super::routing::route::{Effect, Route, Served};
 use crate::api::access::programs::Habits;
-use crate::api::v3_6;
+use crate::api::routing::v3_6;
 use crate::env::{Mono, Wall, Whom};
 use crate::features::hooks;
 use crate::go::form::{self, Source};
@@ -308,7 +307,7 @@ impl Service {
         let by = Arc::new(audit::caller(&ctx, &state, &allowed));
         ctx.caller = by.clone();
         let allowed = allowed.and_then(|_| v3_6::translate(&mut ctx));
-        let warning = match allowed.and_then(|()| scrutiny::examine(&ctx)) {
+        let warning = match allowed.and_then(|()| extra_params::examine(&ctx)) {
             Ok(warning) => warning,
             Err(fault) => {
                 audit::write_line(&by, Some(&fault));

@@ -1,6 +1,6 @@
 //! What holds for the arguments of all commands: keywords ignore case, and an empty value is refused.
 
-use cfs_master::api::typed;
+use cfs_master::api::routing::typed;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;

@@ -3,8 +3,8 @@
 mod masters;
 
 use bytes::Bytes;
-use cfs_master::api::client::{Client, ClientError};
-use cfs_master::api::route::TICKET;
+use cfs_master::api::connection::client::{Client, ClientError};
+use cfs_master::api::routing::route::TICKET;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Env, saved, tls};
 use cfs_master::wire::verdict::AGE_HEADER;

@@ -4,7 +4,7 @@
 //! A master never deregisters: one that is down must stay a target, or no alert would fire.
 
 use axum::body::Body;
-use cfs_master::api::client::Client;
+use cfs_master::api::connection::client::Client;
 use cfs_master::config::Config;
 use cfs_master::env::tokio::production;
 use cfs_master::observe::ALWAYS;

@@ -1,7 +1,7 @@
 //! Measures the free space of a master's disks, for `health`.
 
 use cfs_master::master::Master;
-use cfs_master::plan::safeguards::Disk;
+use cfs_master::plan::cluster::safeguards::Disk;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;

@@ -114,7 +114,7 @@ impl Rehearse {
 
 /// A bare number counts GiB.
 fn assumed_bytes(text: &str) -> Result<u64, String> {
-    cfs_master::api::typed::size(text, 1 << 30).map_err(|it| format!("expected {it}"))
+    cfs_master::api::routing::typed::size(text, 1 << 30).map_err(|it| format!("expected {it}"))
 }
 
 /// `--save` replaces only an earlier copy, or an empty file.

@@ -2,7 +2,7 @@
 
 use super::arguments;
 use super::client::secret;
-use cfs_master::api::typed;
+use cfs_master::api::routing::typed;
 use cfs_master::env::tokio::production;
 use cfs_master::verifier::{self, PORT_DEFAULT};
 use clap::Args;

@@ -6,8 +6,8 @@ use super::{
 };
 use crate::ids::{PartitionId, Term};
 use crate::master::Master;
-use crate::master::compare::ping_verifiers;
 use crate::master::leadership::Round;
+use crate::master::replicas::compare::ping_verifiers;
 use crate::model::Volume;
 use crate::plan::autopilot::ROUND_INTERVAL;
 use crate::state::State;

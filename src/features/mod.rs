@@ -11,30 +11,16 @@
 //! feature names another. `tests/suite/arrows.rs` checks both.
 
 pub mod autopilot;
-pub(crate) mod diagnostics;
+pub mod diagnostics;
 pub mod flash;
 pub mod flow_limits;
 pub mod hooks;
 pub mod lifecycle;
 pub mod memory;
-pub(crate) mod meta_plans;
+pub mod meta_plans;
 pub mod quotas;
 pub mod recovery;
 pub mod scrub;
 pub(crate) mod slow;
 pub mod status;
 pub mod versions;
-
-/// Health, `ok-to-stop`, `why` and `fsck`.
-pub mod answers {
-    pub use super::diagnostics::{gauges, rules, run, views};
-
-    pub mod routes {
-        pub use super::super::{diagnostics::routes::*, status::routes::console::page};
-    }
-}
-
-/// Plans that relieve full meta nodes, or drain one.
-pub mod balance {
-    pub use super::meta_plans::{routes, rules, run};
-}

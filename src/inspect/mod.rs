@@ -21,8 +21,8 @@ pub use comparison::Inventory;
 pub use releases::missing_upgrades;
 pub use source::{RATE_DEFAULT, Source};
 
+use crate::api::routing::table::find;
 use crate::api::service::Service;
-use crate::api::table::find;
 use crate::api::{self, Ports};
 use crate::config::Config;
 use crate::env::{Env, Mono};

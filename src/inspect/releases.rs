@@ -4,7 +4,7 @@ use super::sandbox;
 use crate::env::Env;
 use crate::model::PartitionKind;
 use crate::nodes::{NodeClient, Shared, encode, new_task};
-use crate::plan::capability::{MOVES, describe};
+use crate::plan::cluster::capability::{MOVES, describe};
 use crate::state::State;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;

@@ -6,8 +6,10 @@ use crate::env::Mono;
 use crate::features::hooks;
 use crate::limits;
 use crate::master::Master;
-use crate::master::checks::{check_data_partitions, check_meta_partitions, refresh_statistics};
 use crate::master::live::Live;
+use crate::master::replicas::checks::{
+    check_data_partitions, check_meta_partitions, refresh_statistics,
+};
 use crate::model::{Damage, GroupVersion};
 use crate::state::Stored;
 use crate::wire::reply::{ApiError, errors};

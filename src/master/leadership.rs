@@ -11,33 +11,35 @@ use crate::features::hooks;
 use crate::ids::Term;
 use crate::limits;
 use crate::marks::Branch;
+use crate::master::access::stages;
 use crate::master::adoption::survey::survey_nodes;
-use crate::master::checks::{
-    change_inode_ranges, check_data_partitions, check_meta_partitions,
-    create_missing_data_partitions, refresh_statistics,
-};
-use crate::master::cleanup::cleanup_round;
-use crate::master::deletion::delete_volumes;
-use crate::master::divergence::{DIVERGENCE_INTERVAL, divergence_round};
-use crate::master::duties::turn_on_defaults;
-use crate::master::empty_partitions::clean_round;
-use crate::master::fault_domains::{check_fault_domains, found_fault_domains};
-use crate::master::heartbeat::heartbeat_round;
+use crate::master::group::duties::turn_on_defaults;
+use crate::master::group::standby::watch_others;
+use crate::master::group::version::raise_version;
 use crate::master::live::Live;
-use crate::master::loading::load_meta_partitions;
-use crate::master::moves::disks::poll_drains;
-use crate::master::moves::log_growth::limit_logs;
+use crate::master::moves::carry_out_moves;
+use crate::master::moves::drains::disks::poll_drains;
+use crate::master::moves::filling::appends;
+use crate::master::moves::filling::log_growth::limit_logs;
 use crate::master::moves::repairing::{
     clear_repairing_flags, protect_all_hidden, settle_moved_partitions,
 };
 use crate::master::moves::replica_meta::{remove_forgotten_members, repair_replica_meta};
-use crate::master::moves::{appends, carry_out_moves};
 use crate::master::nodes::contacts::note_contacts;
-use crate::master::standby::watch_others;
-use crate::master::usage_limits::record_all_limits;
-use crate::master::version::raise_version;
-use crate::master::{probes, stages};
-use crate::model::{Autopilot, ClusterValue, DutyMode};
+use crate::master::nodes::fault_domains::{check_fault_domains, found_fault_domains};
+use crate::master::nodes::heartbeat::heartbeat_round;
+use crate::master::replicas::checks::{
+    change_inode_ranges, check_data_partitions, check_meta_partitions,
+    create_missing_data_partitions, refresh_statistics,
+};
+use crate::master::replicas::cleanup::cleanup_round;
+use crate::master::replicas::divergence::{DIVERGENCE_INTERVAL, divergence_round};
+use crate::master::replicas::empty_partitions::clean_round;
+use crate::master::replicas::loading::load_meta_partitions;
+use crate::master::replicas::probes;
+use crate::master::volumes::deletion::delete_volumes;
+use crate::master::volumes::usage_limits::record_all_limits;
+use crate::model::{Autopilot, ClusterValue, Duty, DutyMode};
 use crate::mutants::mutant;
 use crate::raft::Role;
 use crate::wire::reply::ApiError;
@@ -251,7 +253,7 @@ const ROUNDS: &[Round] = &[
         Box::pin(load_meta_partitions(m, term))
     }),
     Round::new("safeguards", SAFEGUARDS_INTERVAL, |m, _| {
-        Box::pin(super::safeguards::ask_others(m))
+        Box::pin(super::group::safeguards::ask_others(m))
     }),
     Round::new("survey", SURVEY_INTERVAL, |m, _| Box::pin(survey_nodes(m))),
     Round::new("usage limits", limits::CHECK_INTERVAL, |m, _| Box::pin(record_all_limits(m))),
@@ -365,7 +367,7 @@ impl Master {
     async fn found_cluster(&self) -> Result<(), ApiError> {
         let name = self.config.cluster_name.clone();
         let created = self.env.wall().secs();
-        let root = crate::master::users::new_root(self);
+        let root = crate::master::access::users::new_root(self);
         self.commit("found cluster", |state, txn| {
             if state.cluster.is_none() {
                 txn.put(ClusterValue {
@@ -386,6 +388,9 @@ impl Master {
             {
                 let mut autopilot = Autopilot::default();
                 autopilot.settings.set_mode(&self.config.autopilot, DutyMode::On);
+                if Duty::PLANNED.iter().all(|it| self.config.autopilot.contains(it)) {
+                    autopilot.settings.set_mode(&[Duty::Slow], DutyMode::On);
+                }
                 txn.put(autopilot);
             }
             if !state.users.contains_key("root") {

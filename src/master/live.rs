@@ -1,22 +1,22 @@
 //! What a leader knows besides the replicated state. Memory only: a new leader starts empty.
 
-use super::ongoing::InFlight;
-use super::{
-    adoption, checks, cleanup, empty_partitions, loading, marking, moves, replica, safeguards,
-    version,
-};
+use super::group::{safeguards, version};
+use super::replicas::ongoing::InFlight;
+use super::replicas::{checks, cleanup, empty_partitions, loading, replica};
+use super::volumes::marking;
+use super::{adoption, moves};
 use crate::env::Mono;
 use crate::features::memory::Memory;
 use crate::limits::{self, work};
-use crate::master::probe;
+use crate::master::nodes::probe;
 use crate::model::PartitionKind;
-use crate::model::topology::zone_or_default;
+use crate::model::cubefs::topology::zone_or_default;
 use crate::plan::autopilot::{Pilot, record_of};
-use crate::plan::changed::Changed;
-use crate::plan::liveness::Liveness;
+use crate::plan::cluster::changed::Changed;
+use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::reports::Reports;
 use crate::plan::moves::replica_meta::Watch;
 use crate::plan::placement::Selectors;
-use crate::plan::reports::Reports;
 use crate::state::State;
 use parking_lot::{Mutex, MutexGuard};
 use std::ops::{Deref, DerefMut};
@@ -41,12 +41,12 @@ pub struct Live {
     pub(crate) loads: loading::Loads,
     pub(super) tombstones: cleanup::Tombstones,
     pub(super) delays: marking::Delays,
-    pub(super) last_mounts: super::mounts::LastMounts,
+    pub(super) last_mounts: super::volumes::mounts::LastMounts,
     pub cleanings: empty_partitions::Cleanings,
     pub moves: moves::MoveTracker,
     pub(crate) refused: probe::Refused,
     pub(super) gains: replica::Gains,
-    pub(super) probes: super::probes::Probes,
+    pub(super) probes: super::replicas::probes::Probes,
     /// Partitions whose record and raft group name different hosts.
     pub replica_meta: Watch,
     pub(crate) old_masters: version::OldMasters,

@@ -1,18 +1,18 @@
 //! A master that only mirrors a cluster of other masters, for `cfs-master inspect`. It runs no leader tasks.
 
 use super::Master;
-use super::probe::accepts;
-use super::replica::Replicas;
+use super::nodes::probe::accepts;
+use super::replicas::replica::Replicas;
 use crate::env::Mono;
 use crate::go::json;
 use crate::ids::PartitionId;
 use crate::model::PartitionKind;
 use crate::nodes::CallError;
-use crate::plan::capability::RAFT_STATUS;
 use crate::plan::cluster::Cluster;
-use crate::plan::life::Life;
-use crate::plan::partition::{Partition, life};
-use crate::plan::reports::NodeKey;
+use crate::plan::cluster::capability::RAFT_STATUS;
+use crate::plan::cluster::replica_life::Life;
+use crate::plan::cluster::reports::NodeKey;
+use crate::plan::volumes::partition::{Partition, life};
 use crate::view::masters::MasterView;
 use crate::wire::opcode::Opcode;
 use crate::wire::report::MetaPartitionLoadResponse;

@@ -10,37 +10,26 @@
 //!
 //! Invariant: nothing here knows HTTP, and no lock is held across an await.
 
-mod access;
+pub mod access;
 pub mod adoption;
-mod group;
+pub mod group;
 pub mod leadership;
 pub mod live;
 pub(crate) mod mirror;
 pub mod moment;
 pub mod moves;
-mod nodes;
+pub mod nodes;
 pub mod rehearsal;
-mod replicas;
+pub mod replicas;
 pub mod setting_history;
 pub mod settings;
-mod volumes;
+pub mod volumes;
 
-// The folders group files by subject; they are not part of a module's path.
-use access::owner_limits;
-pub use access::{audit, caller, rights, stages, users};
-use group::speculative;
-pub use group::{commit, machine, masters, safeguards, version};
-pub(crate) use group::{duties, instance, standby};
-pub(crate) use nodes::probe;
-pub use nodes::{admission, fault_domains, fresh, heartbeat, register, reported, senders};
-use replicas::ongoing;
-pub use replicas::{
-    checks, cleanup, compare, divergence, empty_partitions, leaders, loading, partitions,
-};
-pub(crate) use replicas::{probes, replica};
-pub use volumes::{
-    cached, clients, deletion, followed, inode_ranges, marking, mounts, usage_limits, volume,
-};
+use access::audit;
+use group::{commit, instance, machine, safeguards, speculative, standby};
+use nodes::{fresh, probe, senders};
+use replicas::compare;
+use volumes::{cached, clients, followed};
 
 use crate::config::Config;
 use crate::env::disks::Disks;
@@ -48,7 +37,7 @@ use crate::env::{Env, Mono};
 use crate::features::hooks;
 use crate::features::memory::Recorded;
 use crate::ids::Term;
-use crate::plan::reports::Reports;
+use crate::plan::cluster::reports::Reports;
 use crate::raft::{Proposed, Raft, Reader};
 use crate::state::{Outcome, State};
 use crate::wire::reply::{ApiError, errors};

@@ -2,10 +2,10 @@
 
 use super::Master;
 use crate::config::Config;
-use crate::master::heartbeat::different_ports;
+use crate::master::nodes::heartbeat::different_ports;
+use crate::plan::cluster::reports::Reports;
+use crate::plan::cluster::settings::Rules;
 use crate::plan::cluster::{Cluster, Moment};
-use crate::plan::reports::Reports;
-use crate::plan::rules::Rules;
 use crate::state::State;
 use std::sync::Arc;
 

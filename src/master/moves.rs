@@ -37,23 +37,20 @@ mod autopilot;
 pub(crate) mod backups;
 mod departure;
 pub(crate) mod displace;
-mod drains;
-mod filling;
+pub mod drains;
+pub mod filling;
 mod forwarded;
 mod import;
 mod tracker;
 
-// Released paths.
-pub use drains::{disks, meta_nodes, nodes};
-pub use filling::extents;
-pub(crate) use filling::{appends, log_growth, survivors};
+use drains::{disks, meta_nodes, nodes};
 
-use crate::master::cleanup::still_leads;
 use crate::master::moves::ask::{ask_leftover, ask_nodes, expel_leftover};
 use crate::master::moves::begin::begin_moves;
 use crate::master::moves::changes::{change_move, end_leftover};
 use crate::master::moves::import::{adopt_decommissions, import_moves};
-use crate::plan::waits::Reason;
+use crate::master::replicas::cleanup::still_leads;
+use crate::plan::moves::waits::Reason;
 pub use disks::DiskDecommission;
 pub use meta::MetaMove;
 pub use meta_nodes::MetaNodeDecommission;

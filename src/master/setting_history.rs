@@ -1,7 +1,7 @@
 //! The last changes of the cluster's settings, and the way back from one.
 
 use super::Master;
-use super::caller::caller_text;
+use super::access::caller::caller_text;
 use crate::model::{ClusterValue, Key, Record, SettingChange};
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, errors};

@@ -2,7 +2,7 @@
 //! each item is kept once, and a list of three lies in its record.
 #![allow(clippy::disallowed_types, reason = "nothing depends on the order of the known items")]
 
-use super::data_partition::ReplicaDisk;
+use crate::cubefs::data_partition::ReplicaDisk;
 use crate::wire::peer::Peer;
 use rustc_hash::FxBuildHasher;
 use serde::de::{DeserializeOwned, SeqAccess, Visitor};

@@ -6,10 +6,10 @@
 //! Invariant: `Key::parse(key.to_string()) == Some(key)`, and a text that parses is written back as
 //! it was.
 
-use super::counter::Counter;
 use super::own::QuietKind;
-use super::protection::Proof;
+use crate::cubefs::counter::Counter;
 use crate::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
+use crate::own::protection::Proof;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -7,82 +7,64 @@
 //! Invariant: no I/O, no clock, no rules beyond a record's own defaults.
 
 pub mod attribute;
-pub mod autopilot;
-pub mod balance;
-pub mod cluster;
-pub mod codes;
-pub mod counter;
-pub mod data_partition;
-pub mod flash;
-mod hosts;
+pub mod cubefs;
 mod interned;
 pub mod key;
-pub mod lifecycle;
-pub mod limiters;
-pub mod meta_partition;
-pub mod moves;
-pub mod nodes;
 pub mod own;
-pub mod pools;
-pub mod protection;
 pub mod record;
-mod scrub;
 mod thin;
-pub mod topology;
-pub mod users;
-mod version;
-pub mod volume;
-pub mod volume_parts;
 
 pub use attribute::{Attribute, Place};
-pub use autopilot::{
-    Autopilot, AutopilotSettings, Brake, Cause, Duty, DutyMode, Healing, Hold, LastSizes, Outage,
-    PendingMove,
-};
-pub use balance::{BalancePlan, PartitionBalance, ReplicaBalance};
-pub use cluster::ClusterValue;
-pub use codes::{
+pub use cubefs::balance::{BalancePlan, PartitionBalance, ReplicaBalance};
+pub use cubefs::cluster::ClusterValue;
+pub use cubefs::codes::{
     DecommissionStatus, DecommissionType, FlashGroupStatus, FlashTaskStatus, Freeze, GroupStatus,
     MediaType, PartitionStatus, RestoreReplica, SlotStatus, StorageClass, UserType, VersionStatus,
     VolumeStatus, VolumeType,
 };
-pub use counter::{Counter, CounterValue};
-pub use data_partition::{DataPartition, DecommissionStatusRecord, NEVER, ReplicaDisk, Stale};
-pub use flash::{FlashGroup, FlashNode, FlashTask, FlashTaskConfig, FlashTaskStatistics};
-pub use interned::InternedList;
-pub use key::{Key, PartitionKey, PartitionKind};
-pub use lifecycle::{
+pub use cubefs::counter::{Counter, CounterValue};
+pub use cubefs::data_partition::{
+    DataPartition, DecommissionStatusRecord, NEVER, ReplicaDisk, Stale,
+};
+pub use cubefs::flash::{FlashGroup, FlashNode, FlashTask, FlashTaskConfig, FlashTaskStatistics};
+pub use cubefs::lifecycle::{
     LcConfiguration, LcExpiration, LcFilter, LcNode, LcResult, LcRule, LcTask, LcTransition,
 };
-pub use limiters::{ApiLimit, ApiLimits, S3Limit, S3Nodes};
-pub use meta_partition::{Divergence, MetaPartition};
-pub use moves::{
-    Baseline, EmptyNode, Ending, Evidence, FailedAttempt, Leftover, Move, PastMove, Phase,
-    StepTaken, Task, Transfer,
+pub use cubefs::limiters::{ApiLimit, ApiLimits, S3Limit, S3Nodes};
+pub use cubefs::meta_partition::{Divergence, MetaPartition};
+pub use cubefs::nodes::{DataNode, DecommissionDisk, IgnoredPartition, MetaNode};
+pub use cubefs::topology::{NodeSet, NodeSetGroup, Zone, ZoneDomain};
+pub use cubefs::users::{AccessKey, User, UserPolicy, VolumeUsers};
+pub use cubefs::volume::{ClassQuota, Volume};
+pub use cubefs::volume_parts::{
+    Acl, AclAddress, Quota, QuotaLimited, QuotaPath, QuotaUsed, UidLimit, UidSpace, VersionList,
+    VersionStrategy, VolumeVersion,
 };
-pub use nodes::{DataNode, DecommissionDisk, IgnoredPartition, MetaNode};
+pub use interned::InternedList;
+pub use key::{Key, PartitionKey, PartitionKind};
+pub use own::autopilot::{
+    Autopilot, AutopilotSettings, Brake, Cause, Duty, DutyMode, Healing, Hold, LastSizes, Outage,
+    PendingMove,
+};
 pub use own::backups::{Backup, Backups, Retention};
 pub use own::corrupt::{Corrupt, Corruption};
 pub use own::move_details::{Displaced, Fence, Origin, Settling};
+pub use own::moves::{
+    Baseline, EmptyNode, Ending, Evidence, FailedAttempt, Leftover, Move, PastMove, Phase,
+    StepTaken, Task, Transfer,
+};
 pub use own::overdue::Overdue;
+pub use own::protection::{Audited, Mode, Proof, Protection, Right, Role};
+pub use own::scrub::{Damage, Finding, FindingKind, Scrub, ScrubRun, ScrubSettings};
 pub use own::scrubs::{MetaFinding, MetaRun, MetaScrubs, PowerLoss, Reading, Starts, Window};
 pub use own::unlisted::Unlisted;
+pub use own::version::GroupVersion;
 pub use own::{
     Actor, Admission, ApprovedStop, CreateIntent, FlashEviction, Imported, Muted, QuietKind,
     Restored, SettingChange, Silence, Survey, Tombstone, VolumeIntent,
 };
-pub use protection::{Audited, Mode, Proof, Protection, Right, Role};
 pub use record::{Extra, Record, Unreadable};
-pub use scrub::{Damage, Finding, FindingKind, Scrub, ScrubRun, ScrubSettings};
 pub use thin::Thin;
-pub use topology::{NodeSet, NodeSetGroup, Zone, ZoneDomain};
-pub use users::{AccessKey, User, UserPolicy, VolumeUsers};
-pub use version::GroupVersion;
-pub use volume::{ClassQuota, Volume};
-pub use volume_parts::{
-    Acl, AclAddress, Quota, QuotaLimited, QuotaPath, QuotaUsed, UidLimit, UidSpace, VersionList,
-    VersionStrategy, VolumeVersion,
-};
 
 #[cfg(test)]
 mod tests;

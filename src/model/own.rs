@@ -1,13 +1,18 @@
 //! Records that v3.5.3 has no form for, under keys that it does not read (prefix `~`).
 
 mod actor;
+pub mod autopilot;
 pub mod backups;
 pub mod corrupt;
 pub mod move_details;
+pub mod moves;
 pub mod overdue;
+pub mod protection;
+pub(crate) mod scrub;
 pub mod scrubs;
 pub mod slow;
 pub mod unlisted;
+pub(crate) mod version;
 
 pub use actor::Actor;
 

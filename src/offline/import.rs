@@ -411,7 +411,7 @@ mod tests {
                 b"/go/store",
                 "after {writes} writes"
             );
-            let refused = crate::master::machine::Machine::load(target.disk)
+            let refused = crate::master::group::machine::Machine::load(target.disk)
                 .err()
                 .expect("no master starts on it")
                 .to_string();

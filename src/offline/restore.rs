@@ -8,13 +8,12 @@
 use crate::env::View;
 use crate::env::storage::each_piece;
 use crate::limits::META_IDS_STAGGERED;
-use crate::master::rights::hash;
-use crate::model::key;
-use crate::model::protection::Stage;
+use crate::master::access::rights::hash;
+use crate::model::own::protection::Stage;
 use crate::model::{
     Autopilot, Counter, DataNode, DataPartition, DecommissionDisk, DecommissionStatus, Key,
     MetaPartition, Mode, Proof, Protection, Record, RestoreReplica, Restored, Right, Role, Survey,
-    VersionList,
+    VersionList, key,
 };
 use crate::offline::import::ImportError;
 use std::collections::BTreeMap;

@@ -1,8 +1,21 @@
 //! The cluster at one moment: what every decision and every view is made from.
 
-use super::liveness::Liveness;
-use super::reports::{DataNodeReport, MetaNodeReport, Reports};
-use super::rules::Rules;
+pub mod broken;
+pub mod capability;
+pub mod changed;
+pub mod liveness;
+pub mod maintenance;
+pub mod names;
+pub mod replica_life;
+pub mod reports;
+pub mod safeguards;
+pub mod settings;
+pub mod statistics;
+pub mod stuck;
+
+use crate::cluster::liveness::Liveness;
+use crate::cluster::reports::{DataNodeReport, MetaNodeReport, Reports};
+use crate::cluster::settings::Rules;
 use crate::model::{InternedList, PartitionKind};
 use crate::state::State;
 use std::sync::{Arc, LazyLock};

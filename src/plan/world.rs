@@ -3,8 +3,10 @@
 pub mod choices;
 
 use super::cluster::{Cluster, Moment};
-use super::reports::{Change, Repeats, Reports, apply_data_heartbeat, apply_meta_heartbeat};
-use super::rules::Rules;
+use crate::cluster::reports::{
+    Change, Repeats, Reports, apply_data_heartbeat, apply_meta_heartbeat,
+};
+use crate::cluster::settings::Rules;
 use crate::go::List;
 use crate::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
 use crate::limits::{DATA_PARTITION_SIZE_DEFAULT, GIB};

@@ -1,13 +1,13 @@
 //! The handle through which the rest of the program uses raft.
 
 use super::applier::Reply;
-use super::course::Guess;
 use super::draft::{Draft, Proposed};
 use super::hello::{Identity, ask};
 use super::reader::{Leading, Promise};
 use super::reads::Read;
 use super::{Change, Membership, MembershipError, ProposeError, Refusal, Role, Status, Stopped};
 use crate::env::{Env, Mono};
+use crate::guessed_indexes::Guess;
 use crate::ids::{Index, MasterId};
 use crate::limits;
 use crate::mutants::mutant;
@@ -34,7 +34,7 @@ impl<O> Clone for Raft<O> {
 pub struct Shared<O> {
     pub env: Env,
     pub identity: Arc<Identity>,
-    pub errands: super::errands::Errands,
+    pub errands: crate::side_requests::Errands,
     pub replica_port: u16,
     /// Unbounded, because each request holds its permits.
     pub requests: mpsc::UnboundedSender<Request<O>>,

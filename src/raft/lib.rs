@@ -14,17 +14,16 @@
 
 mod agreement;
 mod applier;
+mod batch_channel;
 mod bootstrap;
 mod clocks;
 mod connection;
-mod course;
 mod draft;
 mod driver;
 mod duties;
 mod election;
-mod errands;
 pub mod frame;
-mod gathering;
+mod guessed_indexes;
 mod handle;
 mod heartbeats;
 mod hello;
@@ -41,6 +40,7 @@ mod publish;
 mod reader;
 mod reads;
 mod ready;
+mod side_requests;
 mod snapshot;
 mod start;
 mod states;
@@ -52,8 +52,8 @@ mod trust;
 use cfs_master_base::{ids, log_targets, marks, mutants};
 use cfs_master_env as env;
 
-pub use course::{Course, Guess};
 pub use draft::{Draft, Proposed};
+pub use guessed_indexes::{Course, Guess};
 pub use handle::Raft;
 pub use log::Tail;
 pub use membership::{Change, Member, Membership, MembershipError};

@@ -4,7 +4,6 @@
 //! Malformed input closes its connection and gets no further. So does a sender that is not trusted.
 
 use super::connection::{read_frame, write_frame};
-use super::errands::Errands;
 use super::frame::Frame;
 use super::hello::Identity;
 use super::message::{Claim, Envelope, Hello, Standing, is_sound};
@@ -12,6 +11,7 @@ use super::snapshot::{self, Received};
 use super::trust::Trust;
 use crate::env::{Env, Listener, Stream};
 use crate::limits;
+use crate::side_requests::Errands;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;

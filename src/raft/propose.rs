@@ -1,12 +1,12 @@
 //! Requests to the driver: commands and changes of the membership.
 
 use super::applier::Reply;
-use super::course::Guess;
 use super::draft::Draft;
 use super::driver::Driver;
 use super::handle::Request;
 use super::{Change, Refusal};
 use crate::env::Mono;
+use crate::guessed_indexes::Guess;
 use crate::limits;
 use crate::marks::Branch;
 use prost::Message as _;

@@ -6,15 +6,14 @@
 
 use super::connection::{dial, read_frame, write_frame};
 use super::frame::Frame;
-use super::gathering;
 use super::handle::Shared;
 use super::message::{Claim, Hello};
 use super::{Member, Membership, Raft, Refusal};
 use crate::env::{Env, Mono, Stream};
 use crate::ids::{Index, MasterId};
-use crate::limits;
 use crate::marks::Branch;
 use crate::mutants::mutant;
+use crate::{batch_channel, limits};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::future::Future;
 use std::pin::pin;
@@ -62,13 +61,13 @@ type Read = oneshot::Sender<u64>;
 pub struct Reader<O> {
     raft: Raft<O>,
     /// Unbounded, because each read holds a permit.
-    reads: gathering::Sender<Read>,
+    reads: batch_channel::Sender<Read>,
 }
 
 impl<O: Clone + Send + Sync + 'static> Reader<O> {
     /// Its task ends with raft.
     pub fn start(raft: Raft<O>) -> Self {
-        let ((reads, waiting), same) = (gathering::channel(), raft.clone());
+        let ((reads, waiting), same) = (batch_channel::channel(), raft.clone());
         let env = raft.shared.env.clone();
         env.spawn("raft reader", async move {
             tokio::select! {
@@ -99,7 +98,7 @@ impl<O: Clone + Send + Sync + 'static> Reader<O> {
     }
 }
 
-async fn run<O>(shared: &Shared<O>, mut reads: gathering::Receiver<Read>) {
+async fn run<O>(shared: &Shared<O>, mut reads: batch_channel::Receiver<Read>) {
     reads.wait_for(1).await;
     loop {
         if let Some(quorum) = declining(&mut reads, Quorum::connect(shared)).await {
@@ -114,7 +113,10 @@ async fn run<O>(shared: &Shared<O>, mut reads: gathering::Receiver<Read>) {
 }
 
 /// Leaves all reads to the driver during `work`.
-async fn declining<T>(reads: &mut gathering::Receiver<Read>, work: impl Future<Output = T>) -> T {
+async fn declining<T>(
+    reads: &mut batch_channel::Receiver<Read>,
+    work: impl Future<Output = T>,
+) -> T {
     let mut work = pin!(work);
     loop {
         while reads.take().is_some() {}
@@ -127,7 +129,7 @@ async fn declining<T>(reads: &mut gathering::Receiver<Read>, work: impl Future<O
 }
 
 /// A round costs as much as several reads, so the next waits a moment for as many as the last had.
-async fn gather(env: &Env, reads: &mut gathering::Receiver<Read>, count: usize, began: Mono) {
+async fn gather(env: &Env, reads: &mut batch_channel::Receiver<Read>, count: usize, began: Mono) {
     if count > 1 {
         let enough = reads.wait_for(count.min(limits::READS_GATHERED_MAX));
         // Fewer reads make a round too.
@@ -161,7 +163,7 @@ impl Quorum {
     async fn serve<O>(
         mut self,
         shared: &Shared<O>,
-        reads: &mut gathering::Receiver<Read>,
+        reads: &mut batch_channel::Receiver<Read>,
     ) -> Option<()> {
         let env = &shared.env;
         // One timer for many rounds: to set one that is due so soon costs a system call.
@@ -274,7 +276,7 @@ mod tests {
     async fn a_round_waits_a_moment_for_as_many_reads_as_the_last_one_had() {
         let (env, most) = (production(), limits::READS_GATHERED_MAX);
         let waits = |last_had, waiting| {
-            let (sender, mut reads) = gathering::channel();
+            let (sender, mut reads) = batch_channel::channel();
             (0..waiting).for_each(|_| assert!(sender.send(oneshot::channel().0)));
             let never = env.now() + Duration::from_secs(3600);
             gather(&env, &mut reads, last_had, never).now_or_never().is_none()
@@ -283,7 +285,7 @@ mod tests {
         assert!(waits(3, 2) && !waits(3, 3));
         assert!(waits(2 * most, most - 1) && !waits(2 * most, most));
 
-        let ((_sender, mut reads), began) = (gathering::channel(), env.now());
+        let ((_sender, mut reads), began) = (batch_channel::channel(), env.now());
         let gathered = gather(&env, &mut reads, 3, began);
         assert!(env.until(began + Duration::from_secs(60), gathered).await.is_ok());
         assert!(env.now() >= began + limits::READS_GATHERED_FOR);

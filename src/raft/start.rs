@@ -1,6 +1,5 @@
 //! Starts and ends raft. The contents of the two stores decide how it begins.
 
-use super::applier;
 use super::bootstrap::wait_for_group;
 use super::driver::{Beginning, Driver, Event, Inputs};
 use super::handle::{Permits, Pulse, Raft, Request, Shared};
@@ -8,7 +7,9 @@ use super::hello::{Identity, Own};
 use super::listener::{Incoming, Server};
 use super::log::{Log, Point};
 use super::trust::{Access, Trust};
-use super::{Entry, Member, Membership, Options, Payload, Role, StateMachine, Status, Stopped};
+use super::{
+    Entry, Member, Membership, Options, Payload, Role, StateMachine, Status, Stopped, applier,
+};
 use crate::env::{Batch, Durability, Env, Purpose, Store, StoreError};
 use crate::ids::{Index, Term};
 use crate::limits;
@@ -85,7 +86,7 @@ pub async fn start_with<M: StateMachine>(
 
     let (inbox_in, inbox) = mpsc::channel(limits::raft_inbox_max());
     let closing = watch::Sender::new(false);
-    let errands = super::errands::Errands::default();
+    let errands = crate::side_requests::Errands::default();
     let server = Server {
         errands: errands.clone(),
         trust: Trust::new(env.clone(), identity.clone(), options.replica_port, access),

@@ -1,6 +1,6 @@
 //! A small HTTP client over the Network seam, for stand-in nodes and simulated clients.
 
-use crate::api::follower_views::VIEW_AGE_MS;
+use crate::api::forwarding::follower_views::VIEW_AGE_MS;
 use crate::env::{Elapsed, Env, Mono};
 use crate::nodes::one_shot;
 use bytes::Bytes;

@@ -3,7 +3,7 @@
 
 use super::fleet::Fleet;
 use super::http;
-use crate::api::proxy::STOPPING;
+use crate::api::forwarding::proxy::STOPPING;
 use crate::env::Env;
 use crate::limits::WAITING_FOR_LEADER;
 use ::http::{Method, StatusCode};

@@ -2,8 +2,8 @@
 //! JSON.
 
 use crate::model::{PartitionKey, PartitionKind, Restored};
-use crate::plan::adoption::{Doubt, Group, Open, Plan, Step};
 use crate::plan::cluster::Cluster;
+use crate::plan::recovery::adoption::{Doubt, Group, Open, Plan, Step};
 use crate::wire::reply::{abridged, printable, quoted};
 use serde::Serialize;
 use std::fmt::Write;

@@ -6,8 +6,8 @@ use crate::model::own::slow::{Mark, Steering};
 use crate::model::{Autopilot, Brake, Cause};
 use crate::plan::autopilot::{Status, explain};
 use crate::plan::cluster::Cluster;
-use crate::plan::steering::OTHERS_MIN;
-use crate::plan::waits::Reason;
+use crate::plan::moves::waits::Reason;
+use crate::plan::volumes::steering::OTHERS_MIN;
 
 /// What becomes of the replicas of an unreachable node.
 pub fn outage_text(record: &Autopilot, status: &Status, addr: &str) -> String {

@@ -6,15 +6,15 @@ use super::data_partition::{DataPartitionResponse, DataPartitionsView};
 use super::meta_partition::MetaPartitionView;
 use super::volume::VolView;
 use crate::go::List;
-use crate::model::pools::{self, DEFAULT_REGION, MEMORY_STORE};
+use crate::model::cubefs::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{DataPartition, MetaPartition, PartitionStatus, Volume, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::confirmed::has_current_hosts;
-use crate::plan::copies::{hosts_in_view, is_withheld};
-use crate::plan::steering::Detour;
-use crate::plan::volume::{Facts, class_stats};
-use crate::plan::{data_partition, meta_partition};
+use crate::plan::integrity::copies::{hosts_in_view, is_withheld};
+use crate::plan::recovery::confirmed::has_current_hosts;
+use crate::plan::volumes::steering::Detour;
+use crate::plan::volumes::volume::{Facts, class_stats};
+use crate::plan::volumes::{data_partition, meta_partition};
 
 /// The view of a volume. Its data partitions are a view of their own.
 pub fn volume(volume: &Volume, meta_partitions: Vec<MetaPartitionView>) -> VolView {

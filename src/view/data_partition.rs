@@ -6,17 +6,17 @@ use super::pools::PoolStat;
 use super::replica_report::{ReplicaReport, local_peers};
 use crate::go::{self, GoTime, List, json::uint_keys};
 use crate::ids::PartitionId;
-use crate::model::pools;
+use crate::model::cubefs::pools;
 use crate::model::{
     DataNode, DataPartition, DecommissionStatus, DecommissionType, InternedList, PartitionKind,
     RestoreReplica, Volume, VolumeType,
 };
 use crate::plan::cluster::Cluster;
-use crate::plan::data_partition::{Assessment, assess, forbids_proto_0, lost_its_leader};
-use crate::plan::partition::Partition;
-use crate::plan::racks;
-use crate::plan::reports::{DataPartitionReports, DataReplica as Reported};
-use crate::plan::volume::Facts;
+use crate::plan::cluster::reports::{DataPartitionReports, DataReplica as Reported};
+use crate::plan::placement::racks;
+use crate::plan::volumes::data_partition::{Assessment, assess, forbids_proto_0, lost_its_leader};
+use crate::plan::volumes::partition::Partition;
+use crate::plan::volumes::volume::Facts;
 use crate::wire::peer::Peer;
 use crate::wire::report::StatOfStorageClass;
 use serde::{Deserialize, Serialize};

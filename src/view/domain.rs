@@ -4,8 +4,8 @@ use super::node::{DataNodeInfo, MetaNodeInfo};
 use crate::go::List;
 use crate::model::{NodeSet, NodeSetGroup, PartitionKind, ZoneDomain};
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::reports::sum;
 use crate::plan::placement::{Selectors, domain};
-use crate::plan::reports::sum;
 use serde::Serialize;
 use std::collections::BTreeMap;
 

@@ -4,15 +4,17 @@ use super::client;
 use super::node::inactive_nodes;
 use crate::go::List;
 use crate::ids::PartitionId;
-use crate::model::pools::{DEFAULT_REGION, MEMORY_STORE};
+use crate::model::cubefs::pools::{DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{DataPartition, Freeze, MetaPartition, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::empty_partitions::is_empty;
-use crate::plan::meta_contents::Differences;
-use crate::plan::meta_partition::{Assessment, assess_one, forbids_proto_0, lost_its_leader};
-use crate::plan::partition::Partition;
-use crate::plan::racks;
-use crate::plan::reports::MetaPartitionReports;
+use crate::plan::cluster::reports::MetaPartitionReports;
+use crate::plan::integrity::meta_contents::Differences;
+use crate::plan::placement::racks;
+use crate::plan::volumes::empty_partitions::is_empty;
+use crate::plan::volumes::meta_partition::{
+    Assessment, assess_one, forbids_proto_0, lost_its_leader,
+};
+use crate::plan::volumes::partition::Partition;
 use crate::state::State;
 use crate::wire::peer::Peer;
 use crate::wire::report::{MetaPartitionLoadResponse, StatOfStorageClass};

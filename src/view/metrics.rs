@@ -10,11 +10,12 @@ use crate::ids::PartitionId;
 use crate::limits::GIB;
 use crate::model::{StorageClass, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::meta_contents::Differences;
-use crate::plan::reports::MetaPartitionReports;
-use crate::plan::statistics::{NodesTotal, Statistics};
-use crate::plan::storage_class::class_name;
-use crate::plan::{usable, volume};
+use crate::plan::cluster::reports::MetaPartitionReports;
+use crate::plan::cluster::statistics::{NodesTotal, Statistics};
+use crate::plan::integrity::meta_contents::Differences;
+use crate::plan::placement::usable;
+use crate::plan::volumes::storage_class::class_name;
+use crate::plan::volumes::volume;
 use crate::wire::prometheus::Page;
 use std::collections::BTreeMap;
 

@@ -3,7 +3,7 @@
 use crate::go::List;
 use crate::ids::PartitionId;
 use crate::plan::cluster::Cluster;
-use crate::plan::reports::DataNodeReport;
+use crate::plan::cluster::reports::DataNodeReport;
 use crate::wire::report::OpLog;
 use serde::Serialize;
 use std::collections::BTreeMap;

@@ -1,7 +1,8 @@
 //! Storage pools as the programs of CubeFS 3.6 read them.
 
 use crate::go::List;
-use crate::model::{MediaType, StorageClass, pools};
+use crate::model::cubefs::pools;
+use crate::model::{MediaType, StorageClass};
 use crate::wire::report::StatOfStorageClass;
 use serde::{Deserialize, Serialize};
 

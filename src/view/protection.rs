@@ -1,7 +1,7 @@
 //! Who may do what, and who changed what.
 
 use crate::go::GoTime;
-use crate::model::protection::{Program, Stage};
+use crate::model::own::protection::{Program, Stage};
 use crate::model::{Audited, Mode, Right};
 use crate::state::State;
 use crate::view::units::age;

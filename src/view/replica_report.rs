@@ -5,7 +5,7 @@ use crate::go::List;
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, InternedList};
 use crate::plan::cluster::Cluster;
-use crate::plan::reports::{DataReplica, LocalPeers};
+use crate::plan::cluster::reports::{DataReplica, LocalPeers};
 use crate::wire::peer::Peer;
 use crate::wire::report::DataPartitionReport;
 use serde::Serialize;
@@ -117,7 +117,7 @@ fn prefetch<T>(items: &[T], read: impl Fn(&T) -> usize) {
 mod tests {
     use super::*;
     use crate::go::json;
-    use crate::plan::reports::Reports;
+    use crate::plan::cluster::reports::Reports;
     use std::time::Duration;
 
     #[test]

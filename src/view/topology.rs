@@ -4,9 +4,10 @@ use super::node::{MetaNodeView, NodeStatView, NodeView};
 use super::pools::InPool;
 use crate::go::List;
 use crate::ids::NodeSetId;
-use crate::model::{NodeSet, Zone, topology};
+use crate::model::cubefs::topology;
+use crate::model::{NodeSet, Zone};
 use crate::plan::cluster::Cluster;
-use crate::plan::eligibility::Site;
+use crate::plan::placement::eligibility::Site;
 use serde::Serialize;
 use std::collections::BTreeMap;
 

@@ -5,7 +5,7 @@ use crate::disks::may_mount;
 use crate::masters::Masters;
 use cfs_master::env::View;
 use cfs_master::env::rocks::StoppedStore;
-use cfs_master::restore::Pairs;
+use cfs_master::offline::restore::Pairs;
 use futures::future::join_all;
 use serde_json::Map;
 use std::fs;

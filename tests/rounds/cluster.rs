@@ -10,7 +10,7 @@ use cfs_master::env::Env;
 use cfs_master::env::tokio::production;
 use cfs_sim::http;
 use cfs_sim::nodes::{Fleet, FleetOptions, Shape};
-use cfs_sim::run::active;
+use cfs_sim::run::observers::active;
 use serde_json::{Map, Value, json};
 use std::future::Future;
 use std::os::unix::process::ExitStatusExt;

@@ -9,8 +9,8 @@ use cfs_master::state::State;
 use cfs_sim::checks::cluster_state::TakenOff;
 use cfs_sim::checks::{Violation, acknowledged, agreement, cluster_state, contents, replies};
 use cfs_sim::nodes::{Fleet, Kind};
-use cfs_sim::run::history::Event;
-use cfs_sim::run::holdings;
+use cfs_sim::run::clients::history::Event;
+use cfs_sim::run::observers::holdings;
 use std::path::Path;
 
 /// The state stores of all masters.

@@ -3,10 +3,10 @@
 use crate::cluster::Cluster;
 use crate::fault::MASTERS;
 use cfs_master::env::{Env, Mono};
-use cfs_sim::run::caller::{ANSWER_WITHIN, Caller, History};
-use cfs_sim::run::history::{Event, NO_CODE, Op, Outcome};
-use cfs_sim::run::moving;
-use cfs_sim::run::workload::{self, Step};
+use cfs_sim::run::clients::caller::{ANSWER_WITHIN, Caller, History};
+use cfs_sim::run::clients::history::{Event, NO_CODE, Op, Outcome};
+use cfs_sim::run::clients::moving;
+use cfs_sim::run::setup::workload::{self, Step};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

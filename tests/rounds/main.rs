@@ -18,7 +18,7 @@ mod sightings;
 mod signal;
 
 use cfs_sim::checks::{Violation, linear, progress, reads, repeat};
-use cfs_sim::run::history::{Event, Op, Outcome};
+use cfs_sim::run::clients::history::{Event, Op, Outcome};
 use cluster::Cluster;
 use end::End;
 use fault::{MASTERS, Round};

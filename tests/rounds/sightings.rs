@@ -7,7 +7,7 @@ use cfs_sim::checks::ids::{Ids, Space};
 use cfs_sim::checks::repeat::Registered;
 use cfs_sim::checks::tasks::Tasks;
 use cfs_sim::nodes::{Fleet, LogEntry};
-use cfs_sim::run::history::{Event, Op, Outcome};
+use cfs_sim::run::clients::history::{Event, Op, Outcome};
 use serde_json::Value;
 
 /// The checks that go on over all rounds.

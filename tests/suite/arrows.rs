@@ -327,14 +327,13 @@ fn layers_are_found_in_uses() {
     assert_eq!(without_comment("let a = \"http://x\"; // async"), "let a = \"http://x\"; ");
 }
 
-/// Released types cannot demand a permit, so this does.
 #[test]
 fn only_the_gate_removes_a_data_replica() {
     let allowed = [
         "plan/moves/gate.rs",
         "plan/moves/data/records.rs",
         "plan/moves/meta",
-        "plan/partition.rs",
+        "plan/volumes/partition.rs",
     ];
     for source in sources().iter().filter(|it| {
         !allowed.iter().any(|path| it.path.starts_with(path)) && !it.path.ends_with("tests.rs")

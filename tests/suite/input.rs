@@ -4,8 +4,8 @@ mod ecosystem;
 mod graphql;
 
 use crate::bench::{Bench, Sent};
-use cfs_master::api::route::{Effect, Route, Type};
-use cfs_master::api::table::routes;
+use cfs_master::api::routing::route::{Effect, Route, Type};
+use cfs_master::api::routing::table::routes;
 use cfs_master::limits;
 use http::{Method, StatusCode};
 use md5::{Digest, Md5};

@@ -1,9 +1,9 @@
 //! Every route with every role and without one, in each mode, and what is kept of the changes.
 
 use crate::bench::{Bench, Sent};
-use cfs_master::api::guard::vouch_for_this_master;
-use cfs_master::api::route::{Effect, Route};
-use cfs_master::api::table::routes;
+use cfs_master::api::access::guard::vouch_for_this_master;
+use cfs_master::api::routing::route::{Effect, Route};
+use cfs_master::api::routing::table::routes;
 use cfs_master::model::{Counter, Volume};
 use http::Method;
 use md5::{Digest, Md5};

@@ -1,10 +1,9 @@
 //! Every grant against every need. The truth is the manual's table of roles.
 
-use cfs_master::api::guard::Principal;
-use cfs_master::master::rights::hash;
-use cfs_master::model::Protection;
+use cfs_master::api::access::guard::Principal;
+use cfs_master::master::access::rights::hash;
 use cfs_master::model::Role::{self, *};
-use cfs_master::model::{Proof, Right};
+use cfs_master::model::{Proof, Protection, Right};
 use cfs_master::plan::world::{World, choices::for_all};
 
 /// Each role, and the others that it includes for all volumes.

@@ -4,13 +4,13 @@
 use crate::nets;
 use axum::body::Body;
 use bytes::Bytes;
-use cfs_master::api::server::Privileged;
+use cfs_master::api::connection::server::Privileged;
+use cfs_master::api::routing::table;
 use cfs_master::api::service::Service;
-use cfs_master::api::table;
 use cfs_master::config::Config;
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::tokio::production;
-use cfs_master::import;
+use cfs_master::offline::import;
 use cfs_master::start::{Running, start};
 use http::{Method, Request, StatusCode};
 use http_body_util::BodyExt;

@@ -3,9 +3,10 @@
 use super::parts;
 use super::site::{self, Site, json_body, message};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use cfs_master::api::{auth, auth_key};
+use cfs_master::api::access::auth;
+use cfs_master::api::auth_key;
 use cfs_master::state::invariants;
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::options::Options;
 use cfs_sim::run::{Cluster, master_addr};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 //! for.
 
 use super::Violation;
-use crate::run::history::{Event, Op, Outcome};
+use crate::run::clients::history::{Event, Op, Outcome};
 use std::collections::BTreeMap;
 
 /// The volumes at the end, with their status (1: marked deleted).

@@ -3,9 +3,9 @@
 
 use super::Violation;
 use super::exemptions::Exemption;
-use crate::run::history::{NO_CODE, Outcome};
-use cfs_master::api::route::{Effect, Role};
-use cfs_master::api::table::find;
+use crate::run::clients::history::{NO_CODE, Outcome};
+use cfs_master::api::routing::route::{Effect, Role};
+use cfs_master::api::routing::table::find;
 use cfs_master::env::{Batch, Op};
 use cfs_master::model::Audited;
 use cfs_master::plan::moves::mark::WEIGHT_RAISED;

@@ -2,9 +2,9 @@
 
 use super::{Violation, contents};
 use cfs_master::env::storage::Pair;
-use cfs_master::import;
 use cfs_master::model::key;
-use cfs_master::restore::{self, Pairs};
+use cfs_master::offline::import;
+use cfs_master::offline::restore::{self, Pairs};
 
 /// `store`: that of the master, which may have applied more entries since.
 pub fn check(backup: &Pairs, mut store: Vec<Pair>) -> Result<(), Violation> {

@@ -3,8 +3,8 @@
 
 use super::Violation;
 use crate::http::Answer;
-use cfs_master::api::route::{Route, Text};
-use cfs_master::api::table::find;
+use cfs_master::api::routing::route::{Route, Text};
+use cfs_master::api::routing::table::find;
 use cfs_master::master::rehearsal::Snapshot;
 use cfs_master::state::Backup;
 use http::StatusCode;

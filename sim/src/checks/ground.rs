@@ -8,7 +8,7 @@ use crate::nodes::{Fleet, Kind};
 use cfs_master::ids::{NodeSetId, PartitionId};
 use cfs_master::limits::GIB;
 use cfs_master::model::{MediaType, Move, PartitionKey, PartitionKind, QuietKind, Volume};
-use cfs_master::plan::rules::Rules;
+use cfs_master::plan::cluster::settings::Rules;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -5,7 +5,7 @@
 
 use super::Violation;
 use super::exemptions::Exemption;
-use crate::run::history::{Event, Op, Outcome, Seen};
+use crate::run::clients::history::{Event, Op, Outcome, Seen};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -249,7 +249,7 @@ fn search(calls: &[Call]) -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::history::Seen;
+    use crate::run::clients::history::Seen;
 
     fn event(op: Op, from: u64, to: u64, outcome: Outcome) -> Event {
         Event {

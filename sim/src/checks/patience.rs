@@ -3,8 +3,8 @@
 //! answer that the work goes on, the same request begins none.
 
 use super::Violation;
-use cfs_master::api::route::Effect;
-use cfs_master::api::table::find;
+use cfs_master::api::routing::route::Effect;
+use cfs_master::api::routing::table::find;
 
 /// Judges a request that got no answer in time from masters without a fault.
 pub fn unanswered(target: &str) -> Result<(), Violation> {

@@ -2,7 +2,7 @@
 //! began, and nothing that no client had asked for before it ended. An id never changes.
 
 use super::Violation;
-use crate::run::history::{Event, Op, Outcome, Seen};
+use crate::run::clients::history::{Event, Op, Outcome, Seen};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

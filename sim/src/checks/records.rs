@@ -4,9 +4,8 @@
 use super::Violation;
 use cfs_master::env::{Batch, Op};
 use cfs_master::ids::PartitionId;
-use cfs_master::model::Damage;
-use cfs_master::model::{Key, Move, PartitionKind, Phase, key};
-use cfs_master::plan::fence;
+use cfs_master::model::{Damage, Key, Move, PartitionKind, Phase, key};
+use cfs_master::plan::moves::fence;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

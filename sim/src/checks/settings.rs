@@ -1,7 +1,7 @@
 //! A8: an acknowledged change is seen afterwards, and nothing changes without a request.
 
 use super::Violation;
-use crate::run::history::Outcome;
+use crate::run::clients::history::Outcome;
 use serde_json::Value;
 
 /// What the only client that changes a setting may be shown of it.

@@ -10,7 +10,7 @@ use cfs_master::limits::{GIB, GROUP_VERSION};
 use cfs_master::master::moves::LeftoverKey;
 use cfs_master::model::{Brake, Duty, Move, PartitionKey, PartitionKind, Phase, QuietKind};
 use cfs_master::plan::autopilot::{Obstacle, record_of};
-use cfs_master::plan::waits::{Awaits, Reason};
+use cfs_master::plan::moves::waits::{Awaits, Reason};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{Discriminant, discriminant};
 use std::time::Duration;

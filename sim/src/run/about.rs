@@ -1,7 +1,7 @@
 //! What happened to the things that a violation names: the short story of a failed run.
 
-use super::history::{Event, Op};
-use super::watch::Watch;
+use super::clients::history::{Event, Op};
+use super::observers::watch::Watch;
 use crate::checks::Violation;
 use crate::checks::records::names_it;
 use crate::world::trace::{self, What};

@@ -1,23 +1,23 @@
 //! Runs of raft, the state machine and the commit path alone: no HTTP, no storage nodes, no tasks of a leader.
 //! Faults and invariants are those of whole clusters.
 
-use super::caller::History;
-use super::calm::ANSWERS_EVERY;
-use super::cluster::Cluster;
+use super::clients::caller::History;
+use super::clients::history::Op;
+use super::clients::hostile::Villain;
+use super::clients::operator::Operator;
 use super::execute::{Ended, LOOK_EVERY};
-use super::history::Op;
-use super::hostile::Villain;
-use super::inject::Injector;
-use super::observe::Observer;
-use super::operator::Operator;
-use super::options::Options;
+use super::faults::inject::Injector;
+use super::observers::calm::ANSWERS_EVERY;
+use super::observers::observe::Observer;
+use super::setup::cluster::Cluster;
+use super::setup::options::Options;
 
+use super::clients::transactions::Clients;
 use super::report::Verdict;
-use super::transactions::Clients;
-use super::workload::Step;
+use super::setup::workload::Step;
 
 use crate::checks::{Violation, bounds, contents};
-use crate::run::crash_point::{LOG_DIR, STATE_DIR};
+use crate::run::faults::crash_point::{LOG_DIR, STATE_DIR};
 use crate::world::World;
 use crate::world::trace::What;
 

@@ -9,12 +9,12 @@ mod findings;
 mod jobs;
 mod rig;
 
-use super::changes::look_at_hosts;
+use super::clients::history::Op;
 use super::execute::Ended;
-use super::history::Op;
-use super::incidents::{AWAITS_CRCS, Incident, single_faults};
-use super::options::Options;
+use super::observers::changes::look_at_hosts;
 use super::report::Verdict;
+use super::setup::incidents::{AWAITS_CRCS, Incident, single_faults};
+use super::setup::options::Options;
 use crate::checks::bytes::Bytes;
 use crate::checks::{Violation, copies};
 use crate::nodes::Write;

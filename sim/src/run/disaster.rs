@@ -8,15 +8,15 @@ mod recovery;
 mod restoring;
 mod rolling;
 
-use super::caller::History;
-use super::cluster::{Cluster, master_addr};
-use super::fault::Planned;
-use super::hostile::Villain;
-use super::inject::Injector;
-use super::observe::Observer;
-use super::operator::Operator;
-use super::options::{Disaster, Options};
+use super::clients::caller::History;
+use super::clients::hostile::Villain;
+use super::clients::operator::Operator;
+use super::faults::fault::Planned;
+use super::faults::inject::Injector;
+use super::observers::observe::Observer;
 use super::report::Verdict;
+use super::setup::cluster::{Cluster, master_addr};
+use super::setup::options::{Disaster, Options};
 use crate::checks::Violation;
 use crate::checks::survival::Estate;
 use crate::http;
@@ -61,7 +61,9 @@ pub async fn play(
         watch.found = watch.found.take().or(watch.estate.may_lose(deletion).err());
     }));
     let sentry = watch.clone();
-    super::user::start(&cluster, options, move |it| sentry.lock().expect("lock").found = Some(it));
+    super::clients::user::start(&cluster, options, move |it| {
+        sentry.lock().expect("lock").found = Some(it)
+    });
     let stream = world.stream(&["disaster"]);
     observer.begin(&cluster);
     let observer = Mutex::new(observer);

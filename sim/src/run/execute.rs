@@ -4,33 +4,30 @@ mod advised;
 mod healed;
 
 use super::about;
-use super::caller::{ANSWER_WITHIN, Caller, History};
-use super::calm::{ANSWERS_EVERY, ANSWERS_EVERY_WHEN_BUSY};
-use super::certificates::Authority;
-use super::client::Client;
-use super::cluster::{Cluster, client_ip, master_addr};
-use super::conditions::Condition;
-use super::crash_point::{CrashPoint, STATE_DIR};
-use super::fault::{Fault, Loss, Planned};
-use super::glimpse::{Glimpses, Row};
-use super::history::{Event, Op, Outcome};
-use super::hostile::Villain;
-use super::inherited::Inherited;
-use super::inject::Injector;
-use super::intruder;
-use super::modeller;
-use super::names::Names;
-use super::observe::Observer;
-use super::operator::Operator;
-use super::options::{Options, Profile};
-use super::owner;
-use super::prober::Prober;
-use super::reader;
+use super::clients::caller::{ANSWER_WITHIN, Caller, History};
+use super::clients::client::Client;
+use super::clients::history::{Event, Op, Outcome};
+use super::clients::hostile::Villain;
+use super::clients::names::Names;
+use super::clients::operator::Operator;
+use super::clients::prober::Prober;
+use super::clients::tenant::Tenant;
+use super::clients::writer::{WRITE_EVERY, Writer};
+use super::clients::{intruder, modeller, owner, reader};
+use super::faults::crash_point::{CrashPoint, STATE_DIR};
+use super::faults::fault::{Fault, Loss, Planned};
+use super::faults::inject::Injector;
+use super::faults::together::Pair;
+use super::observers::calm::{ANSWERS_EVERY, ANSWERS_EVERY_WHEN_BUSY};
+use super::observers::glimpse::{Glimpses, Row};
+use super::observers::observe::Observer;
+use super::observers::watch::Watch;
 use super::report::{Report, Verdict};
-use super::tenant::Tenant;
-use super::together::Pair;
-use super::watch::Watch;
-use super::writer::{WRITE_EVERY, Writer};
+use super::setup::certificates::Authority;
+use super::setup::cluster::{Cluster, client_ip, master_addr};
+use super::setup::conditions::Condition;
+use super::setup::inherited::Inherited;
+use super::setup::options::{Options, Profile};
 use crate::checks::exemptions::{self, Exemption, Tallies};
 use crate::checks::{Violation, patience};
 use crate::tally;
@@ -325,13 +322,19 @@ impl Run {
             owner::start(&self.cluster, self.observer.watch(), &self.options);
         }
         if self.options.has(Condition::Backups) {
-            super::backups::start(&self.cluster, self.observer.watch(), self.options.length);
+            super::clients::backups::start(
+                &self.cluster,
+                self.observer.watch(),
+                self.options.length,
+            );
         }
         modeller::start(&self.cluster, self.observer.watch(), &self.options);
         if !Exemption::NoReader.applies(self.options.large > READ_UP_TO) {
             self.start_reader();
             let watch = self.observer.watch().clone();
-            super::user::start(&self.cluster, &self.options, move |it| watch.judge(Err(it)));
+            super::clients::user::start(&self.cluster, &self.options, move |it| {
+                watch.judge(Err(it))
+            });
         }
         let (injector, schedule) = (self.injector.clone(), self.options.faults.clone());
         drop(madsim::task::spawn(async move { injector.carry_out(&schedule).await }));

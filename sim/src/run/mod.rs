@@ -2,7 +2,7 @@
 
 #[cfg(madsim)]
 mod about;
-mod clients;
+pub mod clients;
 #[cfg(madsim)]
 mod consensus;
 pub mod cpu_limit;
@@ -12,44 +12,16 @@ mod dense;
 mod disaster;
 #[cfg(madsim)]
 mod execute;
-mod faults;
+pub mod faults;
 #[cfg(madsim)]
 mod moves;
-mod observers;
+pub mod observers;
 #[cfg(madsim)]
 pub mod operations;
 pub mod report;
-mod setup;
+pub mod setup;
 
-// The folders group files by subject; they are not part of a module's path.
-#[cfg(madsim)]
-pub use clients::mount;
-#[cfg(madsim)]
-use clients::{
-    advice, backups, client, hostile, intruder, modeller, names, operator, owner, prober, reader,
-    tenant, transactions, user, writer,
-};
-pub use clients::{caller, history, moving, routes};
-use clients::{graphql, request};
-use faults::{aims, draw, worst};
-#[cfg(madsim)]
-use faults::{ambush, disks, inject, misconduct, steps, takeovers, timeline};
-pub use faults::{crash_point, fault, together};
-pub use observers::{active, glimpse, holdings};
-#[cfg(madsim)]
-use observers::{
-    calm, changes, diagnosis, log_view, lone, observe, planning, stopping, variety, watch,
-};
-#[cfg(madsim)]
-pub use setup::{certificates, start, verifiers};
-pub use setup::{
-    chores, churn, conditions, incidents, options, scenario, seed, shrink, variants, workload,
-};
-#[cfg(madsim)]
-use setup::{cluster, decommissioned, inherited, released};
-use setup::{keys, parts, swarm};
-
-#[cfg(madsim)]
-pub use cluster::{Cluster, master_addr};
 #[cfg(madsim)]
 pub use execute::{Finished, execute};
+#[cfg(madsim)]
+pub use setup::cluster::{Cluster, master_addr};

@@ -30,20 +30,20 @@ mod tls;
 mod truth;
 mod unverified;
 
-use super::chores::Chore;
+use super::clients::history::Op;
 use super::execute::Ended;
-use super::fault::{Fault, Target};
-use super::history::Op;
-use super::observe::Observer;
-use super::options::Options;
+use super::faults::fault::{Fault, Target};
+use super::observers::observe::Observer;
 use super::report::Verdict;
+use super::setup::chores::Chore;
+use super::setup::options::Options;
 use crate::checks::Violation;
 use crate::tally;
 use crate::world::World;
 use crate::world::entropy::Stream;
 use desk::Desk;
 
-pub use super::request::AUTH_KEY;
+pub use super::clients::request::AUTH_KEY;
 
 /// The volume that every run has.
 pub const VOLUME: &str = "main";

@@ -1,9 +1,9 @@
 //! The report of a run.
 
-use super::crash_point::{self, CrashPoint};
-use super::options::Options;
-use super::together::Pair;
-use super::variants;
+use super::faults::crash_point::{self, CrashPoint};
+use super::faults::together::Pair;
+use super::setup::options::Options;
+use super::setup::variants;
 use crate::checks::Violation;
 use crate::checks::exemptions::Tallies;
 use std::collections::BTreeMap;

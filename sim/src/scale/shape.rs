@@ -9,8 +9,8 @@ use cfs_master::model::{
     Autopilot, Counter, DataNode, DataPartition, Duty, DutyMode, GroupVersion, MediaType, NodeSet,
     Record, ReplicaDisk, StorageClass, Volume,
 };
+use cfs_master::plan::cluster::settings::Rules;
 use cfs_master::plan::placement::{self, Fit, NodeMemory, NodeSelector};
-use cfs_master::plan::rules::Rules;
 use cfs_master::state::State;
 use std::collections::BTreeMap;
 use std::ops::Range;

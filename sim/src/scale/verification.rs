@@ -8,8 +8,8 @@ use cfs_master::features::scrub::rules::window::{
 };
 use cfs_master::master::rehearsal::{Event, Link};
 use cfs_master::model::{Reading, ScrubRun, ScrubSettings, Window};
-use cfs_master::plan::overdue::at_risk;
-use cfs_master::plan::reading::time_for;
+use cfs_master::plan::integrity::bandwidth::time_for;
+use cfs_master::plan::integrity::overdue::at_risk;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -5,7 +5,7 @@ use crate::support::{led, reply};
 use ::http::Method;
 use cfs_master::api::auth_key;
 use cfs_master::env::Env;
-use cfs_master::master::stages::LEARNS_FOR_SECS;
+use cfs_master::master::access::stages::LEARNS_FOR_SECS;
 use cfs_master::model::{Autopilot, Duty, DutyMode, Mode, Protection, Scrub};
 use cfs_master::wire::reply::code::{NO_LEADER, NO_PERMISSION};
 use cfs_sim::http;

@@ -4,7 +4,7 @@ use crate::support::{done, led, visitor};
 use cfs_master::limits::GIB;
 use cfs_master::model::PartitionKind;
 use cfs_sim::run::Cluster;
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::options::Options;
 use cfs_sim::scale::SCENARIOS;
 use cfs_sim::world;
 use std::time::Duration;

@@ -4,7 +4,7 @@ use crate::support::partition::{AGED, on_partition};
 use crate::support::{done, led, visitor};
 use cfs_master::plan::moves::disks::NODE_GIVEN_UP_AFTER;
 use cfs_sim::run::Cluster;
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::options::Options;
 use cfs_sim::world::{self, Crash};
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! The first seeds of each kind of disaster.
 
 use cfs_sim::run::execute;
-use cfs_sim::run::options::{Disaster, Options, Profile};
 use cfs_sim::run::report::Verdict;
+use cfs_sim::run::setup::options::{Disaster, Options, Profile};
 
 fn survives(kind: Disaster) {
     let all = (1..).map(|seed| Options::draw(seed, Profile::Survivable));

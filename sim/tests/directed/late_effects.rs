@@ -4,10 +4,8 @@
 use crate::support::partition::{AGED, OnPartition, on_partition};
 use crate::support::{led, reply};
 use cfs_master::ids::PartitionId;
-use cfs_master::master::users::update_user_policy;
-use cfs_master::model::DecommissionStatus;
-use cfs_master::model::PartitionKind;
-use cfs_master::model::Phase;
+use cfs_master::master::access::users::update_user_policy;
+use cfs_master::model::{DecommissionStatus, PartitionKind, Phase};
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Kind, Mishap, Write};
 use serde_json::json;

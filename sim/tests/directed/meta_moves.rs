@@ -12,7 +12,7 @@ use cfs_master::state::State;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::http;
 use cfs_sim::nodes::{Fleet, Kind, Mishap, NodeView};
-use cfs_sim::run::options::{Options, Profile};
+use cfs_sim::run::setup::options::{Options, Profile};
 use cfs_sim::run::{Cluster, master_addr};
 use cfs_sim::world::entropy::Stream;
 use cfs_sim::world::{self, Crash, World};

@@ -5,7 +5,7 @@ use crate::support::partition::{OnPartition, with_options};
 use cfs_master::ids::PartitionId;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Kind, Mishap};
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::options::Options;
 use serde_json::Value;
 
 const ID: u64 = 1;

@@ -4,7 +4,7 @@ use crate::scrub::scrub;
 use crate::support::led;
 use crate::support::partition::{AGED, OnPartition, on_single_master};
 use cfs_sim::nodes::Damage;
-use cfs_sim::run::mount::Mount;
+use cfs_sim::run::clients::mount::Mount;
 use cfs_sim::world::Crash;
 use cfs_sim::world::entropy::Stream;
 use futures::future::select_all;

@@ -7,7 +7,7 @@ use cfs_master::ids::PartitionId;
 use cfs_master::model::{PartitionKind, Phase};
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Kind, Write};
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::options::Options;
 use cfs_sim::world::Crash;
 
 /// Stops all hosts, whose raft logs come back shorter than their applied indexes. Returns them.

@@ -10,9 +10,9 @@ mod reasons;
 mod repairs;
 mod tickets;
 
-use cfs_sim::run::chores::of_chores;
 use cfs_sim::run::operations::{Judged, desk::Desk};
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::chores::of_chores;
+use cfs_sim::run::setup::options::Options;
 use futures::future::LocalBoxFuture;
 
 type Procedure = fn(&mut Desk) -> LocalBoxFuture<'_, Judged>;

@@ -3,12 +3,12 @@
 use crate::support::partition::{AGED, OnPartition, on_partition};
 use crate::support::{done, led, visitor};
 use cfs_master::ids::PartitionId;
-use cfs_master::master::reported;
-use cfs_master::plan::reports::Correction;
+use cfs_master::master::nodes::reported;
+use cfs_master::plan::cluster::reports::Correction;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::Mishap;
 use cfs_sim::run::Cluster;
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::options::Options;
 use cfs_sim::world::{self, Crash};
 use serde_json::Map;
 use std::time::Duration;

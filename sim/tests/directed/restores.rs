@@ -4,11 +4,11 @@
 use crate::support::{done, led, reply, visitor};
 use ::http::Method;
 use cfs_master::env::Env;
+use cfs_master::offline::{import, restore};
 use cfs_master::state::Backup;
-use cfs_master::{import, restore};
 use cfs_sim::http;
-use cfs_sim::run::crash_point::STATE_DIR;
-use cfs_sim::run::options::Options;
+use cfs_sim::run::faults::crash_point::STATE_DIR;
+use cfs_sim::run::setup::options::Options;
 use cfs_sim::run::{Cluster, master_addr};
 use cfs_sim::world::disk::Image;
 use cfs_sim::world::{self, Crash};

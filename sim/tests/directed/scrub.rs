@@ -3,7 +3,7 @@
 use crate::support::partition::{AGED, OnPartition, TICK, on_partition};
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Damage, Kind, Write};
-use cfs_sim::run::verifiers::Mood;
+use cfs_sim::run::setup::verifiers::Mood;
 use cfs_sim::world::Crash;
 use serde_json::{Value, json};
 use std::time::Duration;

@@ -7,7 +7,7 @@ use cfs_master::env::Env;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::http;
 use cfs_sim::nodes::Mishap;
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::options::Options;
 use cfs_sim::run::{Cluster, master_addr};
 use cfs_sim::world::{self, Crash, World};
 use futures::future::{join, join_all};

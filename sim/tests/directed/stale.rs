@@ -5,7 +5,7 @@ use crate::support::partition::{AGED, OnPartition, on_partition, with_options};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::Finding;
 use cfs_sim::nodes::{Damage, Write};
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::options::Options;
 use serde_json::Value;
 
 const EXTENT: u64 = 1_025;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::http;
 use cfs_sim::nodes::{Kind, Mishap};
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::options::Options;
 use cfs_sim::run::{Cluster, master_addr};
 use cfs_sim::world::{self, Crash};
 use std::net::IpAddr;

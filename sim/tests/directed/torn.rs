@@ -3,10 +3,9 @@
 use crate::support::{done, led, visitor};
 use ::http::Method;
 use cfs_master::state::State;
-use cfs_sim::http;
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::options::Options;
 use cfs_sim::run::{Cluster, master_addr};
-use cfs_sim::world;
+use cfs_sim::{http, world};
 use serde_json::json;
 use std::time::Duration;
 

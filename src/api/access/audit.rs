@@ -1,9 +1,11 @@
 //! What the audit record and the audit file keep of a request.
 
-use crate::api::request::Ctx;
-use crate::api::route::Effect;
-use crate::api::{graphql, guard, scrutiny};
-use crate::master::caller::{Caller, Request, Standing};
+use crate::api::access::guard;
+use crate::api::graphql;
+use crate::api::routing::extra_params;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::Effect;
+use crate::master::access::caller::{Caller, Request, Standing};
 use crate::model::Role;
 use crate::observe::AUDIT;
 use crate::state::State;
@@ -14,7 +16,7 @@ const NEW_VOLUME: &str = "/admin/createVol";
 /// The caller with its request. `allowed`: its authorization, with the client whose ticket it presented.
 pub fn caller(ctx: &Ctx, state: &State, allowed: &Result<Option<String>, ApiError>) -> Caller {
     let ticket = allowed.as_ref().ok().and_then(Option::as_deref);
-    let is_audited = !scrutiny::only_reads(ctx) && guard::needed(ctx) >= Role::Owner;
+    let is_audited = !extra_params::only_reads(ctx) && guard::needed(ctx) >= Role::Owner;
     let is_volume =
         |name: &String| ctx.route.path == NEW_VOLUME || state.volume_by_name(name).is_some();
     let request = is_audited.then(|| {
@@ -27,7 +29,7 @@ pub fn caller(ctx: &Ctx, state: &State, allowed: &Result<Option<String>, ApiErro
         }
     });
     let name = ticket.map_or_else(|| ctx.asker.name.clone(), |client| format!("ticket {client}"));
-    let dry_run = scrutiny::is_dry_run(ctx).then(Default::default);
+    let dry_run = extra_params::is_dry_run(ctx).then(Default::default);
     let standing = match &request {
         Some(it) if ticket.is_none() && !ctx.gets(Role::ObjectNode, "") => {
             if ctx.gets(Role::Owner, &it.volume) { Standing::Owner } else { Standing::Tolerated }

@@ -5,14 +5,14 @@
 
 use crate::api::connection::browser::is_browser;
 use crate::api::connection::server::Privileged;
-use crate::api::proxy;
-use crate::api::request::Ctx;
-use crate::api::route::Route;
+use crate::api::forwarding::proxy;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::Route;
 use crate::env::{Mono, Names};
 use crate::limits;
-use crate::master::caller;
-use crate::master::rights::hash;
-use crate::model::protection::{Program, contains, least_role};
+use crate::master::access::caller;
+use crate::master::access::rights::hash;
+use crate::model::own::protection::{Program, contains, least_role};
 use crate::model::{Mode, Proof, Right, Role};
 use crate::mutants::mutant;
 use crate::state::State;

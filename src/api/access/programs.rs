@@ -4,14 +4,14 @@
 //! upgraded cluster still has to serve whoever it served before.
 
 use crate::api::handlers::look;
-use crate::api::request::Ctx;
-use crate::api::route::{NewNode, Role};
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::{NewNode, Role};
 use crate::env::Mono;
-use crate::master::stages;
+use crate::master::access::stages;
 use crate::model::Mode;
-use crate::model::protection::{PROGRAM_ADDRESSES_MAX, Program, Stage, is_of_csi};
+use crate::model::own::protection::{PROGRAM_ADDRESSES_MAX, Program, Stage, is_of_csi};
 use crate::mutants::mutant;
-use crate::plan::unrecorded::former_id;
+use crate::plan::recovery::unrecorded::former_id;
 use crate::state::State;
 use crate::wire::reply::{ApiError, code, printable};
 use parking_lot::Mutex;

@@ -4,7 +4,7 @@
 //! When the budget is used up, one body at a time may exceed it, so that one is always finished.
 //! The others wait for a limited time, so that an overloaded master sheds load.
 
-use crate::api::body::{self, BodyError};
+use crate::api::connection::body::{self, BodyError};
 use crate::env::Env;
 use crate::limits;
 use crate::mutants::mutant;

@@ -2,8 +2,8 @@
 //!
 //! Must not know: what the requests mean. No redirects, no cookies, no environment variables.
 
-use crate::api::body;
-use crate::api::io::HyperIo;
+use crate::api::connection::body;
+use crate::api::connection::io::HyperIo;
 use crate::env::{Env, Mono};
 use crate::limits;
 use axum::body::Body;

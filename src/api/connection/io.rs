@@ -2,7 +2,7 @@
 //!
 //! Must not know: routes, masters.
 
-use crate::api::request_line::RequestLine;
+use crate::api::connection::request_line::RequestLine;
 use crate::env::{Env, Mono, Stream};
 use hyper::rt::ReadBufCursor;
 use parking_lot::Mutex;

@@ -1,8 +1,8 @@
 //! Takes what storage nodes post while no master runs.
 
-use crate::api::body;
-use crate::api::io::{Expected, HyperIo};
-use crate::api::reply::Reply;
+use crate::api::connection::body;
+use crate::api::connection::io::{Expected, HyperIo};
+use crate::api::routing::reply::Reply;
 use crate::env::{Env, Listener, Stream};
 use crate::limits;
 use crate::wire::reply::ApiError;

@@ -4,13 +4,13 @@
 //! route after percent-decoding; nothing is cleaned or redirected.
 
 use super::presence::Presence;
-use crate::api::idle::{Connection, IdleConnections};
-use crate::api::io::{Expected, HyperIo};
-use crate::api::reply::Reply;
+use crate::api::connection::idle::{Connection, IdleConnections};
+use crate::api::connection::io::{Expected, HyperIo};
+use crate::api::connection::side_ports;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::table::{find, routes};
+use crate::api::routing::v3_6;
 use crate::api::service::Service;
-use crate::api::side_ports;
-use crate::api::table::{find, routes};
-use crate::api::v3_6;
 use crate::env::{Env, Listener, Stream, TaskHandle};
 use crate::limits;
 use crate::master::Master;

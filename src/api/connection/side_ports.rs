@@ -3,10 +3,10 @@
 //!
 //! `/readyz` of v3.5.3 succeeds as soon as the process runs; ours when this master can answer.
 
-use crate::api::reply::Reply;
-use crate::api::server::Peer;
+use crate::api::connection::server::Peer;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::table::find;
 use crate::api::service::Service;
-use crate::api::table::find;
 use crate::config::LogLevel;
 use crate::env::Wall;
 use crate::go::{self, GoTime};

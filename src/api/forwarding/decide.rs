@@ -1,6 +1,6 @@
 //! Decides which master answers a request. Pure.
 
-use crate::api::route::{Route, Served};
+use crate::api::routing::route::{Route, Served};
 use crate::master::leadership::Leadership;
 use crate::mutants::mutant;
 
@@ -77,7 +77,7 @@ pub(crate) fn suits_outsider(route: &Route, decision: &Decision) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::table::find;
+    use crate::api::routing::table::find;
     use crate::ids::Term;
 
     const OWN: &str = "1.1.1.1:80";

@@ -4,7 +4,7 @@
 //! An older follower sends no body, and gets whole views.
 
 use crate::ids::VolumeId;
-use crate::master::followed::Of;
+use crate::master::volumes::followed::Of;
 use crate::model::PartitionKind;
 use crate::wire::spliced::{Piece, Prepared};
 use serde::{Deserialize, Serialize};

@@ -4,22 +4,21 @@
 //! Invariant: an answer from such a view says how old it is.
 
 use super::deltas::{Deltas, Known};
-use crate::api::client::Client;
-use crate::api::guard;
-use crate::api::reply::{Reply, success};
+use crate::api::access::guard;
+use crate::api::connection::client::Client;
+use crate::api::routing::reply::{Reply, success};
 use crate::env::Mono;
-use crate::go;
 use crate::ids::VolumeId;
-use crate::limits;
 use crate::master::Master;
-use crate::master::cached::ChangedViews;
 use crate::master::leadership::Leadership;
+use crate::master::volumes::cached::ChangedViews;
 use crate::model::{PartitionKind, Volume};
 use crate::mutants::mutant;
-use crate::plan::copies::VIEWS_RENEWED_SECS;
+use crate::plan::integrity::copies::VIEWS_RENEWED_SECS;
 use crate::view::data_partition::DataPartitionsView;
 use crate::wire::gzip::Ready;
 use crate::wire::reply::{ApiError, code, errors};
+use crate::{go, limits};
 use axum::body::Body;
 use bytes::Bytes;
 use http::header::HOST;

@@ -5,8 +5,8 @@
 //! that is not leader refuses a marked one, so that it never goes round. The refusal is marked too:
 //! nothing was done, and the first master may ask the next leader.
 
-use crate::api::client::{Client, ClientError};
-use crate::api::reply::Reply;
+use crate::api::connection::client::{Client, ClientError};
+use crate::api::routing::reply::Reply;
 use crate::env::Env;
 use crate::limits;
 use crate::marks::Branch;

@@ -4,7 +4,7 @@
 //! all its replicas aside, and a meta node exits. Clients of v3.5.3 wait 30 s for an answer. Then
 //! they ask the next master, which may know more than one whose disk hangs or whose links are cut.
 
-use crate::api::route::{Effect, Route};
+use crate::api::routing::route::{Effect, Route};
 use crate::env::Mono;
 use crate::limits;
 use crate::master::Master;

@@ -5,15 +5,14 @@ use super::{nodes, volumes};
 use crate::api::graphql::schema::{Call, Resolve, Root, Schema};
 use crate::api::handlers::meta_replica::allowed;
 use crate::api::handlers::{cluster, look, settings};
-use crate::api::params::Params;
-use crate::api::request::Ctx;
-use crate::go;
+use crate::api::routing::params::Params;
+use crate::api::routing::request::Ctx;
 use crate::ids::{MasterId, PartitionId};
-use crate::master;
 use crate::master::moves::{DiskDecommission, MetaMove, MetaNodeDecommission, NodeDecommission};
 use crate::model::{DataNode, DecommissionType, PartitionKind};
 use crate::view::topology::TopologyView;
 use crate::wire::reply::no_node;
+use crate::{go, master};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
@@ -61,7 +60,7 @@ async fn cluster_view(call: Call) -> Result<Value, String> {
         ("DataPartitionCount", state.data_partitions.len()),
         ("MetaPartitionCount", state.meta_partitions.len()),
         ("VolumeCount", state.volumes.len()),
-        ("MasterCount", master::masters::masters(&call.ctx.master).len()),
+        ("MasterCount", master::group::masters::masters(&call.ctx.master).len()),
         ("MetaNodeCount", meta),
         ("DataNodeCount", data),
     ];
@@ -150,7 +149,7 @@ async fn meta_node(call: Call) -> Result<Value, String> {
 
 async fn masters(call: Call) -> Result<Value, String> {
     let leader = cluster::leader_addr(&call.ctx);
-    let shown = master::masters::masters(&call.ctx.master).into_iter().map(|(id, addr)| {
+    let shown = master::group::masters::masters(&call.ctx.master).into_iter().map(|(id, addr)| {
         let ip = addr.split(':').next().unwrap_or_default();
         json!({"index": id.0.to_string(), "addr": ip, "isLeader": leader.as_deref() == Some(addr.as_str())})
     });
@@ -174,7 +173,7 @@ async fn freeze(call: Call) -> Result<Value, String> {
 }
 
 async fn add_master(call: Call) -> Result<Value, String> {
-    let added = master::masters::add_master(
+    let added = master::group::masters::add_master(
         &call.ctx.master,
         MasterId(call.number("id")),
         call.text("addr"),
@@ -184,7 +183,7 @@ async fn add_master(call: Call) -> Result<Value, String> {
 }
 
 async fn remove_master(call: Call) -> Result<Value, String> {
-    master::masters::remove_master(&call.ctx.master, MasterId(call.number("id")), false)
+    master::group::masters::remove_master(&call.ctx.master, MasterId(call.number("id")), false)
         .await
         .map_err(text)?;
     done("success")
@@ -201,7 +200,7 @@ async fn load_meta_partition(call: Call) -> Result<Value, String> {
     let id = meta_partition(&call)?;
     let master = call.ctx.master.clone();
     call.ctx.master.env.spawn("load meta partition", async move {
-        master::loading::load_meta_partition(&master, id).await
+        master::replicas::loading::load_meta_partition(&master, id).await
     });
     done("success")
 }
@@ -227,9 +226,13 @@ async fn decommission_meta_node(call: Call) -> Result<Value, String> {
     call.ctx.master.state().meta_node_by_addr(&addr).ok_or_else(|| no_node("meta", &addr))?;
     allowed(&call.ctx).map_err(text)?;
     let request = MetaNodeDecommission { addr, ..MetaNodeDecommission::default() };
-    master::moves::meta_nodes::migrate_meta_node(&call.ctx.master, &call.ctx.actor(), &request)
-        .await
-        .map_err(text)?;
+    master::moves::drains::meta_nodes::migrate_meta_node(
+        &call.ctx.master,
+        &call.ctx.actor(),
+        &request,
+    )
+    .await
+    .map_err(text)?;
     done("success")
 }
 
@@ -249,7 +252,7 @@ async fn decommission_disk(call: Call) -> Result<Value, String> {
             request.addr, request.disk
         ));
     }
-    master::moves::disks::decommission_disk(&call.ctx.master, &call.ctx.actor(), &request)
+    master::moves::drains::disks::decommission_disk(&call.ctx.master, &call.ctx.actor(), &request)
         .await
         .map_err(text)?;
     done("success")
@@ -259,8 +262,12 @@ async fn decommission_data_node(call: Call) -> Result<Value, String> {
     let addr = leaving_data_node(&call)?.addr.clone();
     let request =
         NodeDecommission { addr, weight: Params::WEIGHT_DEFAULT, ..NodeDecommission::default() };
-    master::moves::nodes::decommission_data_node(&call.ctx.master, &call.ctx.actor(), &request)
-        .await
-        .map_err(text)?;
+    master::moves::drains::nodes::decommission_data_node(
+        &call.ctx.master,
+        &call.ctx.actor(),
+        &request,
+    )
+    .await
+    .map_err(text)?;
     done(&format!("decommission data node [{}] submited,please check laster!", request.addr))
 }

@@ -2,9 +2,9 @@
 
 use super::schema::{Caller, Schema};
 use super::{clusters, request, users};
-use crate::api::reply::Reply;
-use crate::api::request::{ASKED_CHARS_MAX, Ctx};
-use crate::api::route::*;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::{ASKED_CHARS_MAX, Ctx};
+use crate::api::routing::route::*;
 use crate::go;
 use crate::go::json::Object;
 use crate::model::UserType;

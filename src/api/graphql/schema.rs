@@ -4,7 +4,7 @@
 use super::document::definitions::{Definition, FieldDefinition, TypeRef, Types, definitions};
 use super::introspection;
 use super::request::{Asked, Request};
-use crate::api::request::Ctx;
+use crate::api::routing::request::Ctx;
 use crate::env::BoxFuture;
 use serde_json::{Map, Value, json};
 use std::future::Future;

@@ -3,15 +3,15 @@
 use super::routes::{text, value};
 use crate::api::graphql::schema::{Call, Root, Schema};
 use crate::api::handlers::{look, user::check_subdir};
-use crate::api::request::Ctx;
+use crate::api::routing::request::Ctx;
 use crate::master;
-use crate::master::users::{
+use crate::master::access::users::{
     NewUser, Transfer, UserChange, is_default_password, is_user_id, why_no_user_id,
 };
 use crate::model::{User, UserType, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::reports::sum;
-use crate::plan::volume::used_bytes;
+use crate::plan::cluster::reports::sum;
+use crate::plan::volumes::volume::used_bytes;
 use crate::wire::reply::errors;
 use serde_json::{Value, json};
 use std::sync::{Arc, LazyLock};
@@ -178,7 +178,7 @@ async fn create(call: Call) -> Result<Value, String> {
         kind: kind(&call)?,
         description: call.text("description").to_owned(),
     };
-    shown(&call, &master::users::create_user(&call.ctx.master, new).await.map_err(text)?)
+    shown(&call, &master::access::users::create_user(&call.ctx.master, new).await.map_err(text)?)
 }
 
 async fn update(call: Call) -> Result<Value, String> {
@@ -191,11 +191,13 @@ async fn update(call: Call) -> Result<Value, String> {
         password: given(call.text("password")).filter(|password| !password.trim().is_empty()),
         description: given(call.text("description")),
     };
-    shown(&call, &master::users::update_user(&call.ctx.master, change).await.map_err(text)?)
+    shown(&call, &master::access::users::update_user(&call.ctx.master, change).await.map_err(text)?)
 }
 
 async fn delete(call: Call) -> Result<Value, String> {
-    master::users::delete_user(&call.ctx.master, call.text("userID")).await.map_err(text)?;
+    master::access::users::delete_user(&call.ctx.master, call.text("userID"))
+        .await
+        .map_err(text)?;
     Ok(json!({"message": "del user ok", "code": 0}))
 }
 
@@ -214,7 +216,8 @@ async fn update_policy(call: Call) -> Result<Value, String> {
     let (id, volume) = (call.text("userID"), call.text("volume"));
     let policy = call.texts("policy");
     check_subdir(call.text("subdir"), &policy).map_err(text)?;
-    let changed = master::users::update_user_policy(&call.ctx.master, id, volume, &policy).await;
+    let changed =
+        master::access::users::update_user_policy(&call.ctx.master, id, volume, &policy).await;
     shown(&call, &changed.map_err(text)?)
 }
 
@@ -223,7 +226,7 @@ async fn remove_policy(call: Call) -> Result<Value, String> {
     if call.text("userID") != call.caller.id {
         require_owner(&call)?;
     }
-    let changed = master::users::remove_user_policy(
+    let changed = master::access::users::remove_user_policy(
         &call.ctx.master,
         call.text("userID"),
         call.text("volume"),
@@ -247,5 +250,8 @@ async fn transfer(call: Call) -> Result<Value, String> {
     {
         return Err(format!("force param need validate user name for vol:[{}]", transfer.volume));
     }
-    shown(&call, &master::users::transfer_volume(&call.ctx.master, &transfer).await.map_err(text)?)
+    shown(
+        &call,
+        &master::access::users::transfer_volume(&call.ctx.master, &transfer).await.map_err(text)?,
+    )
 }

@@ -2,7 +2,7 @@
 
 use super::routes::value;
 use crate::api::handlers::look;
-use crate::api::request::Ctx;
+use crate::api::routing::request::Ctx;
 use crate::model::Volume;
 use crate::view::volume::VolStatInfo;
 use serde_json::{Value, json};

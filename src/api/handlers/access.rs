@@ -2,13 +2,13 @@
 
 use super::look;
 use super::volume::named;
-use crate::api::params::{Params, parse};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::params::{Params, parse};
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::go::List;
 use crate::model::{Acl, AclAddress, Key, UidLimit, UidSpace};
-use crate::plan::usage_limits;
+use crate::plan::volumes::usage_limits;
 use crate::wire::reply::ApiError;
 use crate::wire::request::UidSpaceInfo;
 use serde::Serialize;

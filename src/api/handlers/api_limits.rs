@@ -1,10 +1,10 @@
 //! Limits on the rate of requests. Every refusal has code 1.
 
-use crate::api::params::Params;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
-use crate::api::table::{path_of_limiter, routes};
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
+use crate::api::routing::table::{path_of_limiter, routes};
 use crate::model::{ApiLimit, ApiLimits, Record};
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;

@@ -1,17 +1,17 @@
 //! Backups of the records, and the way back from one. Our own routes.
 
 use crate::api::handlers::addr::check_ip_port;
-use crate::api::params::Params;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
-use crate::master::admission;
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
+use crate::master::access::users::{is_user_id, why_no_user_id};
 use crate::master::adoption::{catch_up, missing_with, search};
-use crate::master::users::{is_user_id, why_no_user_id};
+use crate::master::nodes::admission;
 use crate::model::PartitionKind;
-use crate::plan::adoption::{Decision, Orders};
-use crate::plan::capability;
-use crate::plan::unrecorded::was_restored;
+use crate::plan::cluster::capability;
+use crate::plan::recovery::adoption::{Decision, Orders};
+use crate::plan::recovery::unrecorded::was_restored;
 use crate::view::adoption::{AdmissionView, AdoptionView};
 use crate::wire::reply::{ApiError, errors, quoted};
 use std::collections::BTreeSet;

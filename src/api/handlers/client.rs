@@ -1,19 +1,19 @@
 //! Routes of mounted clients: views and statistics of a volume.
 
 use super::{look, volume};
-use crate::api::cache::cached;
-use crate::api::follower_views::{self, CHANGED, with_age};
+use crate::api::access::{auth, programs};
 use crate::api::forwarding::deltas::Deltas;
-use crate::api::params::{Params, parse};
-use crate::api::reply::{ACCEPT_ENCODING, Reply};
-use crate::api::request::Ctx;
-use crate::api::route::*;
-use crate::api::{auth, programs};
-use crate::master::mounts;
+use crate::api::forwarding::follower_views::{self, CHANGED, with_age};
+use crate::api::load::cache::cached;
+use crate::api::routing::params::{Params, parse};
+use crate::api::routing::reply::{ACCEPT_ENCODING, Reply};
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
+use crate::master::volumes::mounts;
 use crate::model::{Volume, VolumeType};
 use crate::mutants::mutant;
-use crate::plan::local_clients;
-use crate::plan::writes::refuses_old_clients;
+use crate::plan::volumes::local_clients;
+use crate::plan::volumes::writes::refuses_old_clients;
 use crate::view::volume::VolStatInfo;
 use crate::wire::reply::{ApiError, errors};
 

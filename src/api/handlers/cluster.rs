@@ -1,15 +1,15 @@
 //! Routes that show the cluster as a whole.
 
 use super::look;
-use crate::api::cache::cached;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::load::cache::cached;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::master;
 use crate::master::adoption::has_called;
 use crate::master::leadership::Leadership;
 use crate::plan::cluster::Cluster;
-use crate::plan::statistics::Statistics;
+use crate::plan::cluster::statistics::Statistics;
 use crate::view::cluster::{
     About, ClusterInfo, ClusterStatInfo, ClusterView, UpgradeCompatibleSettings,
 };
@@ -129,7 +129,7 @@ fn view_by<T>(
     make: impl FnOnce(&Cluster<'_>, Vec<NodeView>, &About<'_>, &Arc<Statistics>) -> T,
 ) -> T {
     let leader_addr = leader_addr(ctx).unwrap_or_default();
-    let masters = master::masters::masters(&ctx.master);
+    let masters = master::group::masters::masters(&ctx.master);
     let statistics = ctx.master.live().checks.statistics().clone();
     let about =
         About { leader_addr, masters: masters.into_iter().collect(), statistics: &statistics };

@@ -2,22 +2,22 @@
 
 use super::addr::check_ip_port;
 use super::look;
-use crate::api::cache::cached;
-use crate::api::params::{Params, parse};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::load::cache::cached;
+use crate::api::routing::params::{Params, parse};
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::go::number::parse_uint;
 use crate::go::{self, List};
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::master;
 use crate::master::moves::NodeDecommission;
-use crate::master::register::Registration;
+use crate::master::nodes::register::Registration;
 use crate::model::{
     Counter, DataNode, DecommissionDisk, DecommissionStatus, MetaNode, PartitionKind,
 };
 use crate::mutants::mutant;
-use crate::plan::usable::{data_count_ok, data_node_writable};
+use crate::plan::placement::usable::{data_count_ok, data_node_writable};
 use crate::state::{State, Txn};
 use crate::view::disk::{DataDecommissionProgress, DecommissionedDisks, FirstHostRepairInfo};
 use crate::view::node::DataNodeInfo;
@@ -227,7 +227,7 @@ pub(super) async fn registration(ctx: &Ctx, p: &Params) -> Result<Registration, 
 /// `/dataNode/add`.
 pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let registration = registration(&ctx, &ctx.form()?).await?;
-    let id = master::register::register_data_node(&ctx.master, registration)
+    let id = master::nodes::register::register_data_node(&ctx.master, registration)
         .await
         .map_err(|why| refused(&why))?;
     Ok(Reply::ok(&id))
@@ -375,7 +375,7 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
                 let node = txn.meta_node_by_addr(addr).ok_or_else(|| unknown("meta"))?;
                 txn.put(MetaNode { rd_only: on, ..(*node).clone() });
                 if !on {
-                    master::moves::meta_nodes::forget(txn, addr);
+                    master::moves::drains::meta_nodes::forget(txn, addr);
                 }
             }
             Ok(())
@@ -437,7 +437,8 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::preview::preview_data_node(&ctx.master, &request)));
     }
-    master::moves::nodes::decommission_data_node(&ctx.master, &ctx.actor(), &request).await?;
+    master::moves::drains::nodes::decommission_data_node(&ctx.master, &ctx.actor(), &request)
+        .await?;
     Ok(Reply::text(format!(
         "decommission data node [{}] submited!need check status later!",
         request.addr
@@ -500,7 +501,8 @@ pub async fn migrate(ctx: Ctx) -> Result<Reply, ApiError> {
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::preview::preview_data_node(&ctx.master, &request)));
     }
-    master::moves::nodes::decommission_data_node(&ctx.master, &ctx.actor(), &request).await?;
+    master::moves::drains::nodes::decommission_data_node(&ctx.master, &ctx.actor(), &request)
+        .await?;
     let NodeDecommission { addr, to, .. } = request;
     Ok(Reply::text(format!(
         "migrateDataNodeHandler from src [{addr}] to target[{to}] has submited and run in asyn ways,need check laster!"
@@ -533,7 +535,7 @@ pub async fn pause_decommission(ctx: Ctx) -> Result<Reply, ApiError> {
         .more(format!("the node has no decommission in progress: {}", status.text())));
     }
     let failed = go::text::list(
-        master::moves::nodes::pause_data_node(&ctx.master, &ctx.actor(), &addr).await?,
+        master::moves::drains::nodes::pause_data_node(&ctx.master, &ctx.actor(), &addr).await?,
     );
     Ok(Reply::text(format!("pause decommission data node [{addr}] with paused failed[{failed}]")))
 }
@@ -545,7 +547,7 @@ pub async fn cancel_decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     if state.data_node_by_addr(&addr).is_none() {
         return Err(ApiError::internal(no_node("data", &addr)));
     }
-    master::moves::nodes::cancel_data_node(&ctx.master, &ctx.actor(), &addr).await?;
+    master::moves::drains::nodes::cancel_data_node(&ctx.master, &ctx.actor(), &addr).await?;
     Ok(Reply::text(format!("cancel decommission data node [{addr}] success")))
 }
 

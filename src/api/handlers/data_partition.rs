@@ -3,25 +3,25 @@
 use super::addr::check_ip;
 use super::disk::DISK;
 use super::{data_node, look, volume};
-use crate::api::cache::cached;
-use crate::api::params::Params;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::load::cache::cached;
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::go::number::parse_bool;
 use crate::ids::{NodeSetId, PartitionId};
 use crate::limits::DATA_PARTITIONS_PER_REQUEST_MAX;
 use crate::master;
-use crate::master::moves::extents::last_extent;
-use crate::master::partitions::create_data_partitions;
-use crate::master::replica::Replicas;
+use crate::master::moves::filling::extents::last_extent;
+use crate::master::replicas::partitions::create_data_partitions;
+use crate::master::replicas::replica::Replicas;
 use crate::master::settings::UNFREEZE;
 use crate::model::{DataPartition, MediaType, PartitionStatus, RestoreReplica, Volume};
 use crate::mutants::mutant;
 use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
-use crate::plan::partition::Partition;
-use crate::plan::volume::{used_bytes, writable_by_media};
+use crate::plan::volumes::partition::Partition;
+use crate::plan::volumes::volume::{used_bytes, writable_by_media};
 use crate::view::data_partition::{
     BadReplicaMetaResponse, DataPartitionDiagnosis, DataPartitionInfo,
     DecommissionDataPartitionInfo, DiscardDataPartitionInfos, DiskDataPartitionsView, assessment,
@@ -340,7 +340,7 @@ fn is_full(ctx: &Ctx, record: &Volume) -> bool {
 /// `/dataPartition/load`: asks the replicas for their files and compares them, in the background.
 pub async fn load(ctx: Ctx) -> Result<Reply, ApiError> {
     let partition = named(&ctx, &ctx.form()?)?;
-    master::loading::load_data_partition(&ctx.master, partition.partition_id);
+    master::replicas::loading::load_data_partition(&ctx.master, partition.partition_id);
     crate::features::hooks::compare_replicas(&ctx.master, ctx.route.path, partition.partition_id)
         .await;
     Ok(Reply::text(format!(
@@ -360,7 +360,7 @@ pub async fn change_leader(ctx: Ctx) -> Result<Reply, ApiError> {
             .more(format!("the partition's hosts are {}", partition.hosts.join(", "))));
     }
     let key = (crate::model::PartitionKind::Data, partition.partition_id);
-    if !crate::plan::copies::is_complete(&ctx.master.state(), key, &addr) {
+    if !crate::plan::integrity::copies::is_complete(&ctx.master.state(), key, &addr) {
         return Err(ApiError::param(format!("the replica on {addr} cannot become leader"))
             .more("it has not been verified yet, or a scrub found it damaged"));
     }

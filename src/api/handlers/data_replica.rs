@@ -2,14 +2,14 @@
 
 use super::data_partition::known;
 use super::{data_node, look};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::master;
 use crate::master::moves::Deletion;
 use crate::model::DataPartition;
 use crate::plan::placement::refuse_same_machine;
-use crate::plan::writes::Budgets;
+use crate::plan::volumes::writes::Budgets;
 use crate::view::decommission_text::decommission_text;
 use crate::wire::reply::{ApiError, no_node};
 

@@ -2,13 +2,13 @@
 
 use super::{look, volume};
 use crate::api::handlers::named::{self, Among};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
-use crate::master::marking::deletes_at_once;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
+use crate::master::volumes::marking::deletes_at_once;
 use crate::model::User;
 use crate::plan::moves::drain::meta::COUNT_DEFAULT;
-use crate::plan::volume::{inode_count, used_bytes};
+use crate::plan::volumes::volume::{inode_count, used_bytes};
 use crate::state::State;
 use crate::view::deletion::{DeletionView, encoded, size};
 use crate::wire::reply::{ApiError, errors, quoted};

@@ -3,14 +3,12 @@
 use super::addr::check_ip;
 use super::data_node::{DRAIN, known};
 use super::look;
-use crate::api::params::{Params, parse};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
-use crate::go;
+use crate::api::routing::params::{Params, parse};
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::go::List;
 use crate::ids::PartitionId;
-use crate::master;
 use crate::master::moves::DiskDecommission;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, DecommissionType, Key};
 use crate::plan::moves::drain::is_in_progress;
@@ -24,6 +22,7 @@ use crate::wire::reply::{ApiError, errors};
 use crate::wire::report::BadDiskRecoverProgress;
 use crate::wire::request::DiskRequest;
 use crate::wire::task::Subject;
+use crate::{go, master};
 use bytes::Bytes;
 use std::sync::Arc;
 
@@ -374,7 +373,7 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::preview::preview_disk(&ctx.master, &request)));
     }
-    master::moves::disks::decommission_disk(&ctx.master, &ctx.actor(), &request).await?;
+    master::moves::drains::disks::decommission_disk(&ctx.master, &ctx.actor(), &request).await?;
     Ok(Reply::text(format!(
         "decommission disk [{}:{}] submited!need check status later!",
         place.addr, place.disk
@@ -503,7 +502,7 @@ pub async fn pause(ctx: Ctx) -> Result<Reply, ApiError> {
     place.record(&ctx).ok_or_else(|| no_task("queryDiskDecoProgress", "", &place))?;
     let Place { addr, disk } = &place;
     let failed = go::text::list(
-        master::moves::disks::pause_disk(&ctx.master, &ctx.actor(), addr, disk).await?,
+        master::moves::drains::disks::pause_disk(&ctx.master, &ctx.actor(), addr, disk).await?,
     );
     Ok(Reply::text(format!(
         "cancel decommission data node [{addr}] disk[{disk}] successfully with failed dp {failed}"
@@ -529,7 +528,8 @@ pub async fn cancel(ctx: Ctx) -> Result<Reply, ApiError> {
         ))
         .more("the decommission has already finished"));
     }
-    master::moves::disks::cancel_disk(&ctx.master, &ctx.actor(), &place.addr, &place.disk).await?;
+    master::moves::drains::disks::cancel_disk(&ctx.master, &ctx.actor(), &place.addr, &place.disk)
+        .await?;
     Ok(Reply::text(format!("cancel decommission disk[{}] successfully ", place.name())))
 }
 

@@ -1,9 +1,9 @@
 //! The route of the OpenAPI document.
 
-use crate::api::openapi;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::openapi;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::wire::reply::ApiError;
 
 pub const ROUTES: &[Route] =

@@ -1,10 +1,10 @@
 //! Empty meta partitions: freezing and cleaning them.
 
 use super::look;
-use crate::api::params::Params;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::master;
 use crate::model::Volume;
 use crate::view::meta_partition::VolEmptyMpStats;
@@ -85,7 +85,7 @@ pub async fn freeze(ctx: Ctx) -> Result<Reply, ApiError> {
         return Ok(reply);
     }
     let name = volume.name.as_str();
-    master::empty_partitions::freeze_empty(
+    master::replicas::empty_partitions::freeze_empty(
         &ctx.master,
         ctx.route.path,
         (volume.id, name),
@@ -104,7 +104,7 @@ pub async fn clean(ctx: Ctx) -> Result<Reply, ApiError> {
         return Ok(reply);
     }
     let name = volume.name.as_str();
-    master::empty_partitions::clean_empty(&ctx.master, (volume.id, name))?;
+    master::replicas::empty_partitions::clean_empty(&ctx.master, (volume.id, name))?;
     Ok(Reply::text(format!(
         "Clean frozen meta partition for volume ({name}) in the background. It may takes several hours. task id: {name}"
     )))
@@ -112,7 +112,7 @@ pub async fn clean(ctx: Ctx) -> Result<Reply, ApiError> {
 
 /// `/metaPartition/removeBackup`.
 pub async fn remove_backup(ctx: Ctx) -> Result<Reply, ApiError> {
-    master::empty_partitions::remove_backups(&ctx.master).await;
+    master::replicas::empty_partitions::remove_backups(&ctx.master).await;
     Ok(Reply::text("Remove all backup meta partitions successfully."))
 }
 
@@ -120,7 +120,9 @@ pub async fn remove_backup(ctx: Ctx) -> Result<Reply, ApiError> {
 pub async fn tasks(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     match p.optional("name") {
-        Some(name) => Ok(Reply::ok(&[master::empty_partitions::clean_task(&ctx.master, name)?])),
-        None => Ok(Reply::ok(&master::empty_partitions::clean_tasks(&ctx.master))),
+        Some(name) => {
+            Ok(Reply::ok(&[master::replicas::empty_partitions::clean_task(&ctx.master, name)?]))
+        }
+        None => Ok(Reply::ok(&master::replicas::empty_partitions::clean_tasks(&ctx.master))),
     }
 }

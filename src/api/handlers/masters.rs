@@ -1,9 +1,9 @@
 //! Requests that every master answers itself, leader or not.
 
-use crate::api::follower_views;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::forwarding::follower_views;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::master::leadership::Leadership;
 use crate::wire::reply::ApiError;
 

@@ -6,16 +6,17 @@ use super::data_node::{
 };
 use super::look;
 use super::meta_replica::allowed;
-use crate::api::cache::cached;
-use crate::api::params::parse;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::load::cache::cached;
+use crate::api::routing::params::parse;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::ids::{NodeId, PartitionId};
 use crate::master;
-use crate::master::moves::{MetaMove, MetaNodeDecommission, meta_nodes};
+use crate::master::moves::drains::meta_nodes;
+use crate::master::moves::{MetaMove, MetaNodeDecommission};
 use crate::model::{MetaNode, PartitionKind};
-use crate::plan::usable::meta_node_can_allocate;
+use crate::plan::placement::usable::meta_node_can_allocate;
 use crate::state::State;
 use crate::view::node::MetaNodeInfo;
 use crate::wire::reply::{ApiError, errors, no_node};
@@ -89,7 +90,7 @@ fn known(state: &State, addr: &str) -> Result<Arc<MetaNode>, ApiError> {
 /// `/metaNode/add`.
 pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let registration = registration(&ctx, &ctx.form()?).await?;
-    Ok(Reply::ok(&master::register::register_meta_node(&ctx.master, registration).await?))
+    Ok(Reply::ok(&master::nodes::register::register_meta_node(&ctx.master, registration).await?))
 }
 
 /// `/metaNode/get`.

@@ -2,11 +2,11 @@
 
 use super::addr::check_ip;
 use super::{look, volume};
-use crate::api::cache::cached;
-use crate::api::params::{Params, parse};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::load::cache::cached;
+use crate::api::routing::params::{Params, parse};
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::ids::PartitionId;
 use crate::master;
 use crate::model::MetaPartition;
@@ -119,7 +119,7 @@ pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
         // v3.5.3 answers success without doing anything.
         return Ok(Reply::text(""));
     }
-    master::inode_ranges::add_meta_partitions(
+    master::volumes::inode_ranges::add_meta_partitions(
         &ctx.master,
         ctx.route.path,
         record.id,
@@ -134,7 +134,7 @@ pub async fn load(ctx: Ctx) -> Result<Reply, ApiError> {
     let id = named(&ctx, &ctx.form()?)?.partition_id;
     let master = ctx.master.clone();
     ctx.master.env.spawn("load meta partition", async move {
-        master::loading::load_meta_partition(&master, id).await
+        master::replicas::loading::load_meta_partition(&master, id).await
     });
     Ok(Reply::text(format!("{} partitionID :{id} Load successfully", ctx.route.path)))
 }
@@ -151,10 +151,11 @@ pub async fn change_leader(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     let key = (crate::model::PartitionKind::Meta, partition.partition_id);
     let refused = ApiError::param(format!("the replica on {addr} cannot become leader"));
-    if crate::plan::copies::unverified(&ctx.master.state(), key) == Some(&*addr) {
+    if crate::plan::integrity::copies::unverified(&ctx.master.state(), key) == Some(&*addr) {
         return Err(refused.more("it has not been verified yet"));
     }
-    if let Err(why) = crate::master::divergence::check_heir(&ctx.master, key, &addr).await {
+    if let Err(why) = crate::master::replicas::divergence::check_heir(&ctx.master, key, &addr).await
+    {
         return Err(refused.more(why.to_string()));
     }
     let subject = Subject::MetaPartition(partition.partition_id);
@@ -195,7 +196,7 @@ pub async fn balance_leader(ctx: Ctx) -> Result<Reply, ApiError> {
         return Err(ApiError::param("no metaNode be selected")
             .more("no meta node is registered in these zones or node sets"));
     }
-    master::leaders::balance_meta_leaders(&ctx.master, &nodes).await;
+    master::replicas::leaders::balance_meta_leaders(&ctx.master, &nodes).await;
     Ok(Reply::text("balanceMetaPartitionLeader command sucess"))
 }
 

@@ -1,9 +1,9 @@
 //! Replicas of meta partitions: adding, deleting and moving one.
 
 use super::meta_partition::known;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::go::number::parse_bool;
 use crate::master;
 use crate::master::moves::MetaMove;

@@ -1,8 +1,8 @@
 //! `/metrics`. The numbers are computed for each request.
 
-use crate::api::reply::{Reply, accepts_gzip};
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::reply::{Reply, accepts_gzip};
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::features::hooks;
 use crate::master::leadership::Leadership;
 use crate::model::{PartitionKind, Volume};

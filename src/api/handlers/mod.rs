@@ -35,7 +35,7 @@ pub mod topology;
 pub mod user;
 pub mod volume;
 
-use super::request::Ctx;
+use super::routing::request::Ctx;
 use crate::plan::cluster::Cluster;
 
 /// Makes a view of the current state and reports. It holds no lock meanwhile.

@@ -1,9 +1,9 @@
 //! `/moves`: running and past moves of replicas, their requesters, and what they wait for. Our own
 //! route.
 
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::master;
 use crate::master::moves::abandon::abandon;
 use crate::master::moves::displace;

@@ -2,9 +2,9 @@
 //! or `zone=NAME`. A host is an IP address or a name.
 
 use super::{look, racks};
-use crate::api::request::{ADDRS_MAX, Ctx};
-pub(crate) use crate::api::typed::Pattern;
-use crate::api::typed::{self, Selector, host_of};
+use crate::api::routing::request::{ADDRS_MAX, Ctx};
+pub(crate) use crate::api::routing::typed::Pattern;
+use crate::api::routing::typed::{self, Selector, host_of};
 use crate::master::rehearsal::Voter;
 use crate::wire::reply::{ApiError, quoted};
 use std::collections::BTreeSet;

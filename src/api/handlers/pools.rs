@@ -1,9 +1,10 @@
 //! The default storage pools. A client of CubeFS 3.6 crashes without them.
 
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
-use crate::model::{StorageClass, pools};
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
+use crate::model::StorageClass;
+use crate::model::cubefs::pools;
 use crate::view::pools::{Pool, PoolInfo};
 use crate::wire::reply::ApiError;
 

@@ -1,12 +1,12 @@
 //! Who may do what, and who changed what. Our own routes.
 
-use crate::api::params::Params;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::ids::Index;
-use crate::master::rights::{self, Grant};
-use crate::master::stages;
+use crate::master::access::rights::{self, Grant};
+use crate::master::access::stages;
 use crate::model::{Key, Mode, Proof, Protection, Right, Role};
 use crate::state::{State, Txn};
 use crate::view::protection::{

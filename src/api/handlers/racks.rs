@@ -2,14 +2,14 @@
 
 use super::look;
 use super::named::{self, Among};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
-use crate::model::nodes::DEFAULT_RACK;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
+use crate::model::cubefs::nodes::DEFAULT_RACK;
 use crate::model::{DataNode, MetaNode, PartitionKind};
-use crate::plan::names::compare;
+use crate::plan::cluster::names::compare;
 use crate::plan::placement::machine;
-use crate::plan::racks::{RACKS_NEEDED, Rack, guard};
+use crate::plan::placement::racks::{RACKS_NEEDED, Rack, guard};
 use crate::state::Txn;
 use crate::view::units::count;
 use crate::wire::reply::{ApiError, quoted};

@@ -1,9 +1,9 @@
 //! Routes of the raft group of the masters: add, remove, status.
 
-use crate::api::params::Params;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::ids::MasterId;
 use crate::master;
 use crate::wire::reply::ApiError;
@@ -47,7 +47,7 @@ fn member(p: &Params) -> Result<(MasterId, &str), ApiError> {
 pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (id, addr) = member(&p)?;
-    let added = master::masters::add_master(&ctx.master, id, addr).await;
+    let added = master::group::masters::add_master(&ctx.master, id, addr).await;
     added.map_err(|e| ApiError::internal(format!("action[addRaftNode] error: {e}")).more_of(&e))?;
     Ok(Reply::text(format!("add  raft node id :{id}, addr:{addr} successfully \n")))
 }
@@ -57,7 +57,7 @@ pub async fn remove(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (id, addr) = member(&p)?;
     let force = p.valid_or("force", false)?;
-    let removed = master::masters::remove_master(&ctx.master, id, force).await;
+    let removed = master::group::masters::remove_master(&ctx.master, id, force).await;
     removed.map_err(|e| {
         ApiError::internal(format!("action[removeRaftNode] error: {e}")).more_of(&e)
     })?;

@@ -1,12 +1,12 @@
 //! Answers of nodes to asynchronous tasks, heartbeats above all.
 
-use crate::api::programs;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::access::programs;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::go;
 use crate::go::json::{Object, parse_start};
-use crate::master::heartbeat;
+use crate::master::nodes::heartbeat;
 use crate::wire::release::Release;
 use crate::wire::reply::ApiError;
 

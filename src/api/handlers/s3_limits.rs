@@ -1,12 +1,12 @@
 //! Routes of the request limits of object gateways.
 
-use crate::api::programs;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::access::programs;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::go;
 use crate::go::json::Object;
-use crate::master::users::policy::is_s3_action;
+use crate::master::access::users::policy::is_s3_action;
 use crate::model::{Key, S3Limit, S3Nodes};
 use crate::wire::reply::ApiError;
 use serde::Serialize;

@@ -5,17 +5,16 @@ mod decommission;
 mod node_info;
 
 use super::topology::SELECTORS;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
-use crate::go;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::go::GoTime;
 use crate::go::number::{parse_bool, parse_uint};
-use crate::master;
 use crate::master::setting_history;
 use crate::model::ClusterValue;
 use crate::view::settings::{self as view, SettingView};
 use crate::wire::reply::ApiError;
+use crate::{go, master};
 
 pub const ROUTES: &[Route] = &[
     open(

@@ -1,15 +1,15 @@
 //! Routes of zones, node sets and fault domains.
 
 use super::look;
-use crate::api::cache::cached;
-use crate::api::params::Params;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::load::cache::cached;
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::go::number::parse_uint;
 use crate::ids::NodeSetId;
 use crate::master::settings::{Selectors, zone_or_new};
-use crate::model::topology::DEFAULT_ZONE;
+use crate::model::cubefs::topology::DEFAULT_ZONE;
 use crate::model::{DataNode, Key, MetaNode, NodeSet, Zone, ZoneDomain};
 use crate::plan::cluster::Cluster;
 use crate::plan::placement::Selectors as Chosen;

@@ -1,15 +1,14 @@
 //! Routes of users, their keys and their permissions.
 
-use crate::api::programs;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
-use crate::go;
+use crate::api::access::programs;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::go::json::Object;
-use crate::master;
-use crate::master::users::{NewUser, Transfer, UserChange, is_access_key, no_policy};
+use crate::master::access::users::{NewUser, Transfer, UserChange, is_access_key, no_policy};
 use crate::model::{User, UserType};
 use crate::wire::reply::{ApiError, errors, quoted};
+use crate::{go, master};
 
 pub const ROUTES: &[Route] = &[
     route("/user/create", POST, Leader, Change, Admin, "create a user")
@@ -122,14 +121,14 @@ pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
         description: body.text("description"),
     };
     let new = body.finish(new)?;
-    Ok(Reply::ok(&master::users::create_user(&ctx.master, new).await?))
+    Ok(Reply::ok(&master::access::users::create_user(&ctx.master, new).await?))
 }
 
 /// `/user/delete`.
 pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.required("user")?;
-    master::users::delete_user(&ctx.master, id).await?;
+    master::access::users::delete_user(&ctx.master, id).await?;
     Ok(Reply::text(format!("delete user[{id}] successfully")))
 }
 
@@ -147,7 +146,7 @@ pub async fn update(ctx: Ctx) -> Result<Reply, ApiError> {
         description: given(body.text("description")),
     };
     let change = body.finish(change)?;
-    Ok(Reply::ok(&master::users::update_user(&ctx.master, change).await?))
+    Ok(Reply::ok(&master::access::users::update_user(&ctx.master, change).await?))
 }
 
 /// `/user/akInfo`.
@@ -162,7 +161,7 @@ pub async fn of_access_key(ctx: Ctx) -> Result<Reply, ApiError> {
     let record = state.access_keys.get(key).ok_or(errors::ACCESS_KEY_NOT_EXISTS)?;
     let user = state.users.get(&record.user_id).ok_or(errors::USER_NOT_EXISTS)?;
     let is_object_node = programs::may_be_object_node(&ctx, &state);
-    Ok(Reply::ok(&master::users::for_program(&state, user, is_object_node)))
+    Ok(Reply::ok(&master::access::users::for_program(&state, user, is_object_node)))
 }
 
 /// `/user/info`.
@@ -204,7 +203,8 @@ pub async fn update_policy(ctx: Ctx) -> Result<Reply, ApiError> {
         return Err(ApiError::param(format!("unknown key {}", quoted(key)))
             .more("list the permissions in policy"));
     }
-    let user = master::users::update_user_policy(&ctx.master, &id, &volume, &policy).await?;
+    let user =
+        master::access::users::update_user_policy(&ctx.master, &id, &volume, &policy).await?;
     let dropped = policy.iter().find(|it| !user.policy.authorized_vols[&*volume].contains(it));
     Ok(Reply::ok(&user)
         .with_warning(dropped.map(|it| format!("unknown permission {} was ignored", quoted(it)))))
@@ -227,14 +227,14 @@ pub async fn remove_policy(ctx: Ctx) -> Result<Reply, ApiError> {
     let mut body = Object::new(&json, "proto.UserPermRemoveParam")?;
     let wanted = (body.text("user_id"), body.text("volume"));
     let (id, volume) = body.finish(wanted)?;
-    Ok(Reply::ok(&master::users::remove_user_policy(&ctx.master, &id, &volume).await?))
+    Ok(Reply::ok(&master::access::users::remove_user_policy(&ctx.master, &id, &volume).await?))
 }
 
 /// `/user/deleteVolPolicy`.
 pub async fn delete_volume_policy(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
-    master::users::delete_volume_policy(&ctx.master, name).await?;
+    master::access::users::delete_volume_policy(&ctx.master, name).await?;
     Ok(Reply::text(format!("delete vol[{name}] policy successfully")))
 }
 
@@ -249,7 +249,7 @@ pub async fn transfer_volume(ctx: Ctx) -> Result<Reply, ApiError> {
         force: body.flag("force"),
     };
     let transfer = body.finish(transfer)?;
-    Ok(Reply::ok(&master::users::transfer_volume(&ctx.master, &transfer).await?))
+    Ok(Reply::ok(&master::access::users::transfer_volume(&ctx.master, &transfer).await?))
 }
 
 /// `/vol/users`.

@@ -11,18 +11,19 @@ pub use update::auth_key;
 pub(super) use update::{is_auth_key, wrong_key};
 
 use super::look;
-use crate::api::cache::cached;
-use crate::api::params::Params;
-use crate::api::programs;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::access::programs;
+use crate::api::load::cache::cached;
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::features::hooks;
 use crate::model::{PartitionKind, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
-use crate::plan::storage_class::{available, class_name, class_names, scope};
-use crate::plan::writes::note_reopening;
-use crate::plan::{data_partition, meta_partition, volume, zone_check};
+use crate::plan::placement::zone_check;
+use crate::plan::volumes::storage_class::{available, class_name, class_names, scope};
+use crate::plan::volumes::writes::note_reopening;
+use crate::plan::volumes::{data_partition, meta_partition, volume};
 use crate::view::tx_mask;
 use crate::view::volume::{SimpleVolView, VolInfo};
 use crate::wire::reply::{ApiError, code, errors, quoted};
@@ -235,16 +236,17 @@ pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
         new.record.dp_read_only_when_vol_full = !ctx.master.state().settings.csi_capacity_off;
     }
     let name = new.record.name.clone();
-    let partitions = master::volume::create_volume(&ctx.master, new).await.map_err(|why| {
-        // Only the SDK's object node needs this code. Scripts expect that of v3.5.3.
-        match why.code == errors::DUPLICATE_VOL.code
-            && !programs::is_from_sdk(&ctx)
-            && !mutant!("a script gets the SDK's code for a name that is taken")
-        {
-            true => why.with_code(code::INTERNAL_ERROR),
-            false => why,
-        }
-    })?;
+    let partitions =
+        master::volumes::volume::create_volume(&ctx.master, new).await.map_err(|why| {
+            // Only the SDK's object node needs this code. Scripts expect that of v3.5.3.
+            match why.code == errors::DUPLICATE_VOL.code
+                && !programs::is_from_sdk(&ctx)
+                && !mutant!("a script gets the SDK's code for a name that is taken")
+            {
+                true => why.with_code(code::INTERNAL_ERROR),
+                false => why,
+            }
+        })?;
     Ok(Reply::text(format!(
         "create vol[{name}] successfully, has allocate [{partitions}] data partitions"
     )))
@@ -536,7 +538,7 @@ fn forbids_old_clients(cluster: &Cluster<'_>, volume: &Volume, force: bool) -> b
                 && cluster.state.meta_partitions_of_volume(volume.id).all(meta)))
 }
 
-/// `/vol/delete`: after a delay, or at once (see [`master::marking::deletes_at_once`]). `delete=false`
+/// `/vol/delete`: after a delay, or at once (see [`master::volumes::marking::deletes_at_once`]). `delete=false`
 /// takes back a deletion that still waits, and never deletes.
 pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
@@ -551,7 +553,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
         if why == errors::VOL_AUTH_KEY_NOT_MATCH { wrong_key(name, auth_key) } else { why }
     };
     if !delete && !mutant!("taking a deletion back deletes") {
-        master::marking::undelete_volume(&ctx.master, ctx.route.path, name, is_key)
+        master::volumes::marking::undelete_volume(&ctx.master, ctx.route.path, name, is_key)
             .await
             .map_err(explained)?;
         return Ok(Reply::text(format!(
@@ -562,9 +564,9 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     if volume.is_deleted() && is_key(&volume.owner) {
         return Ok(Reply::text(format!("vol[{name}] is already being deleted")));
     }
-    if master::marking::deletes_at_once(&ctx.master, volume.id).await {
+    if master::volumes::marking::deletes_at_once(&ctx.master, volume.id).await {
         may_be_deleted(&ctx, &volume).await?;
-        master::marking::mark_volume_deleted(&ctx.master, ctx.route.path, name, is_key)
+        master::volumes::marking::mark_volume_deleted(&ctx.master, ctx.route.path, name, is_key)
             .await
             .map_err(explained)?;
         return Ok(Reply::text(format!("delete vol[{name}] successfully,from[{from}]")));
@@ -576,9 +578,15 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
         ));
     }
     may_be_deleted(&ctx, &volume).await?;
-    master::marking::delete_volume_later(&ctx.master, ctx.route.path, name, auth_key, is_key)
-        .await
-        .map_err(explained)?;
+    master::volumes::marking::delete_volume_later(
+        &ctx.master,
+        ctx.route.path,
+        name,
+        auth_key,
+        is_key,
+    )
+    .await
+    .map_err(explained)?;
     Ok(Reply::text(format!("delete vol: forbid vol[{name}] successfully,from[{from}]")))
 }
 
@@ -587,7 +595,7 @@ async fn may_be_deleted(ctx: &Ctx, volume: &Volume) -> Result<(), ApiError> {
     let (config, name) = (&ctx.master.config, &volume.name);
     if !config.volume_force_deletion {
         let (dentries, most) = (
-            master::loading::count_dentries(&ctx.master, volume.id).await?,
+            master::replicas::loading::count_dentries(&ctx.master, volume.id).await?,
             config.volume_deletion_dentry_threshold,
         );
         if dentries > most {

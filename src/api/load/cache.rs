@@ -2,8 +2,8 @@
 //! the replicated state and the leader's memory. Nodes report all the time, so a reply that took long
 //! to make outlasts their reports for a moment. It never outlasts a change that somebody asked for.
 
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
 use crate::env::Mono;
 use crate::ids::Index;
 use crate::limits;

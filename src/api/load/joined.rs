@@ -1,8 +1,8 @@
 //! Requests that wait for storage nodes. Clients of v3.5.3 give up after 30 s and ask the next
 //! master. So the reply comes earlier, and a repeated request joins the one under way.
 
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
 use crate::env::Mono;
 use crate::limits;
 use crate::model::PartitionKind;

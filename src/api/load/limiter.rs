@@ -2,7 +2,7 @@
 //! limits. It reads no clock; "now" is an argument.
 
 use crate::env::Mono;
-use crate::model::limiters::{ApiLimit, ApiLimits};
+use crate::model::cubefs::limiters::{ApiLimit, ApiLimits};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,10 +2,10 @@
 //! go to threads of their own while they take long. Those of nodes and clients never wait behind diagnostics.
 
 use crate::api::connection::presence::Watch;
-use crate::api::follower_views::CHANGED;
-use crate::api::request::Ctx;
-use crate::api::table::{find, routes};
-use crate::api::workers::Workers;
+use crate::api::forwarding::follower_views::CHANGED;
+use crate::api::load::workers::Workers;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::table::{find, routes};
 use crate::env::Env;
 use crate::state::ByText;
 use std::future::Future;

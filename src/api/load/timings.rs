@@ -1,8 +1,8 @@
 //! Metrics of the requests to each route: count and duration. As in v3.5.3 the name is made from
 //! the path, and some routes are counted by volume or disk.
 
-use crate::api::request::Ctx;
-use crate::api::table::routes;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::table::routes;
 use crate::state::{ByText, State};
 use crate::wire::prometheus::{Labels, Page};
 use parking_lot::RwLock;

@@ -1,7 +1,7 @@
 //! The OpenAPI 3.0 document of the API. It is made from what the routes declare.
 
-use crate::api::route::{Effect, Input, Route, Served, Type};
-use crate::api::table::routes;
+use crate::api::routing::route::{Effect, Input, Route, Served, Type};
+use crate::api::routing::table::routes;
 use crate::wire::reply::{code, errors};
 use bytes::Bytes;
 use http::Method;

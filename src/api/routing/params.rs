@@ -12,7 +12,7 @@
 //! Errors have code 2; for code 1 there is [`ApiError::into_internal`]. A parameter that is present but
 //! empty counts as missing.
 
-use crate::api::route::{Route, Type, must_be};
+use crate::api::routing::route::{Route, Type, must_be};
 use crate::go::form::Form;
 use crate::go::number::{NumError, atoi, parse_bool, parse_float, parse_int, parse_uint};
 use crate::ids::PartitionId;
@@ -439,7 +439,7 @@ mod tests {
         let route = |path: &str, pairs: &[(&str, &str)]| {
             let mut form = Form::default();
             pairs.iter().for_each(|(key, value)| form.push((*key).into(), (*value).into()));
-            Params::of(form.into(), crate::api::table::find(path).unwrap())
+            Params::of(form.into(), crate::api::routing::table::find(path).unwrap())
         };
         let refused = |params: &Params, key| params.required(key).unwrap_err().text().into_owned();
         let create = |pairs| refused(&route("/admin/createVol", pairs), "name");

@@ -1,17 +1,17 @@
 //! The request as its handler gets it: parameters, headers, body and caller.
 
-use crate::api::guard::Principal;
-use crate::api::params::Params;
-use crate::api::reply::Reply;
-use crate::api::route::Route;
+use crate::api::access::guard::Principal;
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::route::Route;
 use crate::api::service::Service;
 use crate::go::form::{Forms, Source, unread};
 use crate::go::json::{self, Json, Object};
 use crate::limits;
 use crate::master::Master;
-use crate::master::caller::Caller;
-use crate::master::masters::masters;
-use crate::master::rights::has_secret;
+use crate::master::access::caller::Caller;
+use crate::master::access::rights::has_secret;
+use crate::master::group::masters::masters;
 use crate::model::{Actor, Role};
 use crate::wire::reply::{ApiError, inert};
 use crate::wire::verdict::Verdict;

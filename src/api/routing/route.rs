@@ -2,9 +2,9 @@
 //! routes at its top. The router, the limiter, authentication, `/openapi.json` and
 //! docs/reference/routes.md are derived from these declarations.
 
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::table::routes;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::table::routes;
 use crate::env::BoxFuture;
 use crate::model::PartitionKind;
 use crate::wire::reply::ApiError;
@@ -15,7 +15,7 @@ use std::fmt;
 use std::future::Future;
 
 pub use crate::model::Role;
-pub use crate::model::protection::Program;
+pub use crate::model::own::protection::Program;
 pub use Effect::{Change, Read, Report};
 pub use Role::{Admin, Anyone, Node, Operator, Owner, Reader};
 pub use Served::{Any, AnyWithCache, Leader, LeaderOrView};
@@ -400,7 +400,7 @@ pub fn never_read() -> Vec<(&'static str, &'static str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::table::find;
+    use crate::api::routing::table::find;
 
     #[test]
     #[should_panic(expected = "/admin/getVol reads nmae as Text, and declares None")]

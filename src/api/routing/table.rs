@@ -2,7 +2,7 @@
 
 use crate::api::graphql;
 use crate::api::handlers::*;
-use crate::api::route::Route;
+use crate::api::routing::route::Route;
 use crate::features::{
     autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, quotas, recovery, scrub,
     status, versions,

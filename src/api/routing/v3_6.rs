@@ -1,11 +1,11 @@
 //! Requests of CubeFS 3.6. A default pool becomes the storage class that it stands for, and a feature that this master
 //! lacks is refused, so handlers know neither.
 
-use crate::api::request::Ctx;
-use crate::api::route::Effect;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::Effect;
 use crate::go::form::Form;
-use crate::master::probe;
-use crate::model::pools;
+use crate::master::nodes::probe;
+use crate::model::cubefs::pools;
 use crate::wire::reply::{ApiError, quoted};
 use std::sync::Arc;
 

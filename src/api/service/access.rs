@@ -1,11 +1,11 @@
 //! Checks the role or the ticket of a caller.
 
 use super::Service;
-use crate::api::auth::AuthNodes;
-use crate::api::guard::{self, Principal};
-use crate::api::programs;
-use crate::api::request::Ctx;
-use crate::api::route::{Route, TICKET};
+use crate::api::access::auth::AuthNodes;
+use crate::api::access::guard::{self, Principal};
+use crate::api::access::programs;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::{Route, TICKET};
 use crate::model::{Mode, Role};
 use crate::mutants::mutant;
 use crate::state::State;

@@ -2,10 +2,10 @@
 
 use super::pending::Pending;
 use super::{NotServed, Service};
-use crate::api::guard;
-use crate::api::proxy::{self, Unanswered};
-use crate::api::reply::refusal;
-use crate::api::route::{Effect, Route};
+use crate::api::access::guard;
+use crate::api::forwarding::proxy::{self, Unanswered};
+use crate::api::routing::reply::refusal;
+use crate::api::routing::route::{Effect, Route};
 use crate::master::leadership::Leadership;
 use crate::wire::reply::ApiError;
 use axum::response::Response;

@@ -1,9 +1,9 @@
 //! A request and its body, kept for a retry.
 
 use super::{Service, dropped_report, status_only};
-use crate::api::bodies::Missing;
-use crate::api::body::BodyError;
-use crate::api::route::{Effect, Route};
+use crate::api::connection::bodies::Missing;
+use crate::api::connection::body::BodyError;
+use crate::api::routing::route::{Effect, Route};
 use crate::env::Mono;
 use crate::limits;
 use axum::body::{Body, HttpBody};

@@ -1,18 +1,18 @@
 //! Runs a handler, and responds before the client times out.
 
 use super::{Service, dropped_report};
-use crate::api::joined::{self, Outcome};
-use crate::api::long_reads::Read;
-use crate::api::proxy;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::{Effect, Route, Served};
+use crate::api::forwarding::proxy;
+use crate::api::load::joined::{self, Outcome};
+use crate::api::load::long_reads::Read;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::{Effect, Route, Served};
 use crate::env::Mono;
 use crate::ids::Term;
 use crate::limits;
-use crate::master::caller::work_for;
-use crate::master::cleanup::still_leads;
-use crate::master::heartbeat::waiting::Waiting;
+use crate::master::access::caller::work_for;
+use crate::master::nodes::heartbeat::waiting::Waiting;
+use crate::master::replicas::cleanup::still_leads;
 use crate::master::{self, Master};
 use crate::mutants::mutant;
 use crate::wire::reply::{ApiError, errors};
@@ -128,10 +128,10 @@ async fn outcome(ctx: Ctx) -> Outcome {
         let reply = handler.call(ctx).await?;
         if is_audited && reply.refusal.is_none() {
             // Boxed: reads would carry its size.
-            Box::pin(master::audit::succeeded(&master)).await;
+            Box::pin(master::access::audit::succeeded(&master)).await;
         }
         // A deposed leader may have found the change unnecessary by outdated records.
-        let is_unproven = is_change && !is_of_masters && !master::audit::has_committed();
+        let is_unproven = is_change && !is_of_masters && !master::access::audit::has_committed();
         if is_unproven && reply.refusal.is_none() && !leads_in(&master, term).await {
             // The request's audit record may have been committed.
             return Err(errors::PERSISTENCE_BY_RAFT.more(

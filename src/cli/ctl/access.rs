@@ -129,7 +129,7 @@ impl Role {
         let time = if *days == 0 { "without expiry".into() } else { format!("for {days} days") };
         let request = to("/right/grant")
             .with(proof, name)
-            .with("role", cfs_master::api::typed::keyword(role))
+            .with("role", cfs_master::api::routing::typed::keyword(role))
             .with("volume", volume)
             .with("days", days);
         (format!("Grant the {role} role{scope} to {proof} {name}, {time}."), request)

@@ -4,7 +4,7 @@ use super::answer::{ask, show_verdict};
 use super::request::{Request, listed, to};
 use super::waiting::Patience;
 use super::{Ctl, Outcome};
-use cfs_master::api::typed;
+use cfs_master::api::routing::typed;
 use clap::{Args, Subcommand};
 
 #[derive(Subcommand)]

@@ -3,11 +3,10 @@
 use super::answer::{Failure, ask};
 use super::output::{number, print, print_json, state, table, text};
 use super::progress::{Poll, follow};
-use super::quorum;
 use super::request::to;
-use super::{Ctl, Outcome};
+use super::{Ctl, Outcome, quorum};
 use crate::cli::arguments;
-use cfs_master::api::typed;
+use cfs_master::api::routing::typed;
 use cfs_master::features::status::views::{GroupStatus, Summary};
 use cfs_master::quorum::Quorum;
 use cfs_master::view::masters::MasterView;

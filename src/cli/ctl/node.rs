@@ -7,7 +7,7 @@ use super::progress::describe;
 use super::request::{listed, to};
 use super::{Ctl, Outcome, disk, drain};
 use crate::cli::arguments;
-use cfs_master::api::typed::{self, Selector};
+use cfs_master::api::routing::typed::{self, Selector};
 use cfs_master::features::status::views::{NodeDetails, NodeRow};
 use cfs_master::view::units::age;
 use clap::Subcommand;

@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     fn an_advance_is_printed_at_once() {
-        let work = |secs| Work {
+        let work = |secs: u64| Work {
             done: usize::from(secs >= 2),
             progress: Some(0.0),
             ..noting(format!("{}", secs.min(2)))

@@ -7,7 +7,7 @@ use super::output::{number, state, table, text};
 use super::request::{Request, to};
 use super::{Ctl, Outcome, volume};
 use crate::cli::arguments;
-use cfs_master::api::typed;
+use cfs_master::api::routing::typed;
 use cfs_master::model::{Quota, QuotaPath};
 use cfs_master::view::units::{count, size};
 use cfs_master::wire::{opcode::Opcode, reply::printable, result_code::ResultCode};

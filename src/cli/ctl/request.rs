@@ -1,6 +1,6 @@
 //! Path and parameters of a request.
 
-use cfs_master::api::typed;
+use cfs_master::api::routing::typed;
 pub use cfs_master::view::deletion::encoded;
 use std::fmt::Display;
 

@@ -9,7 +9,7 @@ use super::progress::{Poll, follow};
 use super::request::{listed, to};
 use super::restart::Terms;
 use super::{Ctl, Outcome};
-use cfs_master::api::typed;
+use cfs_master::api::routing::typed;
 use cfs_master::view::restart::{MASTER, Process, Step};
 use cfs_master::view::units::{age, count};
 use cfs_master::wire::reply::{abridged, printable};

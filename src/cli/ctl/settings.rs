@@ -3,7 +3,7 @@
 use super::output::{sections, table, text};
 use super::request::{encoded, to};
 use super::{Ctl, Outcome};
-use cfs_master::api::typed;
+use cfs_master::api::routing::typed;
 use cfs_master::go::GoTime;
 use cfs_master::view::settings::SettingView;
 use cfs_master::view::units::size;

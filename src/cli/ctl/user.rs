@@ -6,7 +6,7 @@ use super::output::{fields, print, print_json, table, text};
 use super::request::to;
 use super::{Ctl, Outcome};
 use crate::cli::{arguments, client::secret};
-use cfs_master::api::typed;
+use cfs_master::api::routing::typed;
 use cfs_master::features::status::views::VolumeRow;
 use cfs_master::model::{User, UserType};
 use clap::{ArgGroup, Args, Subcommand};
@@ -156,7 +156,7 @@ fn policy(text: &str, path: Option<&str>) -> Result<String, String> {
         "read-only" | "readonly" | "ro" => Ok(format!("perm:builtin:{place}ReadOnly")),
         "read-write" | "readwrite" | "rw" => Ok(format!("perm:builtin:{place}Writable")),
         _ if path.is_some() => Err("--path applies to read-only and read-write only".into()),
-        _ if cfs_master::master::users::policy::is_known(text) => Ok(text.to_owned()),
+        _ if cfs_master::master::access::users::policy::is_known(text) => Ok(text.to_owned()),
         _ => Err(format!("{text:?} is not read-only, read-write or a known policy")),
     }
 }

@@ -1,15 +1,15 @@
 //! Reads the events and settings of a rehearsal.
 
 use crate::cli::arguments;
-use cfs_master::api::typed;
+use cfs_master::api::routing::typed;
 use cfs_master::features::autopilot::routes::{
     ADDED_NODES, BALANCE_GIB, COPIES, WAIT_SECS, mode, window,
 };
 use cfs_master::master::rehearsal::{Engine, Event, Link, Scheduled, Snapshot};
 use cfs_master::model::{Autopilot, Duty};
-use cfs_master::plan::names::compare;
+use cfs_master::plan::cluster::names::compare;
 use cfs_master::plan::placement::machine;
-use cfs_master::plan::racks::Rack;
+use cfs_master::plan::placement::racks::Rack;
 use std::net::ToSocketAddrs;
 use std::ops::RangeInclusive;
 use std::time::Duration;

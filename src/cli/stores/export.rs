@@ -6,7 +6,7 @@ use super::source::{Source, state_of};
 use super::target::is_empty;
 use cfs_master::env::rocks::write_portable;
 use cfs_master::model::{Key, Mode, Protection, Record, Survey};
-use cfs_master::restore;
+use cfs_master::offline::restore;
 use clap::Args;
 use std::ops::Bound;
 use std::path::PathBuf;

@@ -7,8 +7,8 @@ use cfs_master::config::Config;
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Batch, View};
-use cfs_master::import::Findings;
 use cfs_master::model::{Imported, Record};
+use cfs_master::offline::import::Findings;
 use clap::Args;
 use std::path::{Path, PathBuf};
 

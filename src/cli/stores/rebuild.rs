@@ -1,14 +1,14 @@
 //! `cfs-master rebuild`.
 
 use super::target::{NEXT, are_empty, fill};
-use cfs_master::api::client::Client;
+use cfs_master::api::connection::client::Client;
 use cfs_master::config::Config;
 use cfs_master::env::tokio::production;
 use cfs_master::ids::Index;
 use cfs_master::model::{MediaType, PartitionKind};
-use cfs_master::rebuild::census::{self, NodeKey};
-use cfs_master::rebuild::records::{self, Given};
-use cfs_master::restore;
+use cfs_master::offline::rebuild::census::{self, NodeKey};
+use cfs_master::offline::rebuild::records::{self, Given};
+use cfs_master::offline::restore;
 use clap::Args;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

@@ -3,7 +3,7 @@
 use crate::cli::free_space::measure;
 use cfs_master::config::Backups;
 use cfs_master::master::Master;
-use cfs_master::plan::safeguards::{self, Disk};
+use cfs_master::plan::cluster::safeguards::{self, Disk};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;

@@ -3,7 +3,7 @@
 use cfs_master::env::View;
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::storage::each_piece;
-use cfs_master::import::{self, Findings, ImportError};
+use cfs_master::offline::import::{self, Findings, ImportError};
 use cfs_master::state::{Backup, State};
 use std::fs;
 use std::path::Path;

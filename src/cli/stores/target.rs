@@ -6,7 +6,7 @@ use cfs_master::config::Config;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Batch, View};
 use cfs_master::ids::Index;
-use cfs_master::import::{self, Findings};
+use cfs_master::offline::import::{self, Findings};
 use clap::Args;
 use std::fs;
 use std::io::ErrorKind;

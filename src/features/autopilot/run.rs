@@ -1,11 +1,12 @@
 //! The autopilot's round on the leader, and changes of its record.
 
 use crate::ids::Term;
-use crate::master::cleanup::still_leads;
-use crate::master::leaders::ask_to_lead;
+use crate::master::Master;
 use crate::master::moves::replicas::commit_request;
+use crate::master::nodes::probe;
 use crate::master::rehearsal::{self, with_snapshot};
-use crate::master::{Master, probe};
+use crate::master::replicas::cleanup::still_leads;
+use crate::master::replicas::leaders::ask_to_lead;
 use crate::model::{Actor, Autopilot, Key};
 use crate::plan::autopilot::{Preview, Senses, WhatIf, record_of};
 use crate::wire::reply::ApiError;

@@ -7,16 +7,15 @@ mod stopping;
 
 pub use stopping::{ok_to_stop, prepare_restart};
 
-use super::rules;
 use super::rules::why::Answer;
 use super::rules::{fsck, why};
-use super::run;
 use super::views::{FsckReply, FsckView, HealthView, Overview, ZoneView};
+use super::{rules, run};
 use crate::api::handlers::named::{self, Among};
 use crate::api::handlers::{look, racks};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::features::diagnostics::rules::tolerance;
 use crate::ids::PartitionId;
 use crate::model::{InternedList, Move, PartitionKind, QuietKind, Silence};

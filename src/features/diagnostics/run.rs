@@ -7,22 +7,22 @@ pub(super) mod steering;
 use super::rules::health::{self, Health, Known, Masters, Symptom, incidents, mutes};
 use super::rules::leaders::led_by;
 use super::rules::zones::Zones;
-use super::rules::{stops, takers};
+use super::rules::{stops, writable};
 use crate::features::diagnostics::rules::tolerance::{Tolerance, has_racks};
 use crate::ids::PartitionId;
-use crate::master::fresh::report_now;
-use crate::master::heartbeat::send_heartbeat_now;
-use crate::master::leaders::ask_to_lead;
+use crate::master::group::standby::Reason;
 use crate::master::live::Live;
-use crate::master::replica::Replicas;
-use crate::master::standby::Reason;
+use crate::master::nodes::fresh::report_now;
+use crate::master::nodes::heartbeat::send_heartbeat_now;
+use crate::master::replicas::leaders::ask_to_lead;
+use crate::master::replicas::replica::Replicas;
 use crate::master::{Master, mirror};
 use crate::model::{Muted, PartitionKind, Record, Silence};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::liveness::Liveness;
-use crate::plan::partition::Found;
-use crate::plan::reports::NodeKey;
+use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::reports::NodeKey;
+use crate::plan::volumes::partition::Found;
 use crate::state::{State, Txn};
 use crate::view::health_code::Code;
 use crate::view::incident::Incident;
@@ -178,7 +178,7 @@ pub(crate) async fn hear_witnesses(
             .collect();
         let mut nodes =
             if round == 0 { stops::witnesses(&cluster, stopping) } else { BTreeSet::new() };
-        let mut bystanders = takers::bystanders(&cluster, stopping, &gone);
+        let mut bystanders = writable::bystanders(&cluster, stopping, &gone);
         bystanders.retain(|addr, _| {
             !nodes.contains(&(PartitionKind::Data, addr.clone())) && pinged.insert(addr.clone())
         });

@@ -3,10 +3,10 @@
 use crate::api::handlers::addr::check_ip;
 use crate::api::handlers::volume::flow::{self, Flow};
 use crate::api::handlers::{look, volume};
-use crate::api::params::{Params, parse};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::params::{Params, parse};
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::features::flow_limits::run;
 use crate::features::flow_limits::views::{self, ClientInfoOutput, QosStatus, QosZoneStatus};
 use crate::go;

@@ -1,9 +1,9 @@
 //! Balance plans: they relieve full meta nodes, or empty one.
 
 use crate::api::handlers::data_node::unregistered;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::features::meta_plans::run;
 use crate::features::meta_plans::run::{DRAW_UP, NoPlan};
 use crate::master;
@@ -121,7 +121,7 @@ pub async fn offline(ctx: Ctx) -> Result<Reply, ApiError> {
             Err(none) => refused(*none),
         };
     }
-    if !master::moves::meta_nodes::remove_meta_node_if_empty(&ctx.master, &addr).await? {
+    if !master::moves::drains::meta_nodes::remove_meta_node_if_empty(&ctx.master, &addr).await? {
         return Err(ApiError::internal(format!(
             "meta node {addr} is still needed by meta partition moves"
         )));

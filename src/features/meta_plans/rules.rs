@@ -1,6 +1,6 @@
 //! Balance plans: which replicas leave a meta node that is too full. Drains are in `plan::moves::drain::meta`.
 //!
-//! A plan lists replicas and their targets. Each target is eligible (`plan::eligibility`), and none exceeds the high memory
+//! A plan lists replicas and their targets. Each target is eligible (`plan::placement::eligibility`), and none exceeds the high memory
 //! ratio. `msg` says what does not fit; if nothing fits, the plan is refused.
 //!
 //! * `room.rs`: the nodes with memory to give. `execution.rs`: carrying a plan out, one step at a
@@ -19,14 +19,14 @@ use crate::model::{
     BalancePlan, MetaNode, MetaPartition, PartitionBalance, PartitionKind, ReplicaBalance,
 };
 use crate::plan::cluster::Cluster;
-use crate::plan::eligibility::{Chooser, NewReplica, Site};
-use crate::plan::reports::{MetaNodeReport, Reports, sum};
+use crate::plan::cluster::reports::{MetaNodeReport, Reports, sum};
+use crate::plan::placement::eligibility::{Chooser, NewReplica, Site};
 use crate::state::State;
 use crate::wire::reply::ApiError;
 use room::{Need, Reach, Room};
 use std::cmp::Reverse;
 
-pub use crate::model::balance::{kind, status};
+pub use crate::model::cubefs::balance::{kind, status};
 
 /// A new plan, or the part of it that was made before it was refused.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -92,7 +92,7 @@ pub(super) fn unheard(cluster: &Cluster<'_>) -> Option<ApiError> {
     let mut nodes = cluster.state.meta_nodes.values();
     let unknown = nodes.find(|node| {
         cluster.reports.meta_liveness(&node.addr, cluster.now)
-            == crate::plan::liveness::Liveness::Unknown
+            == crate::plan::cluster::liveness::Liveness::Unknown
     })?;
     Some(ApiError::internal(format!(
         "meta node {} has not reported to this leader yet",

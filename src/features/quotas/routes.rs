@@ -1,10 +1,10 @@
 //! Routes of directory quotas.
 
 use crate::api::handlers::{look, volume};
-use crate::api::params::Params;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::features::quotas::run;
 use crate::features::quotas::run::{QuotaMaximum, no_quota};
 use crate::features::quotas::views::{ListMasterQuotaResponse, QuotaInfo};
@@ -12,7 +12,7 @@ use crate::go;
 use crate::go::json::{Json, Object};
 use crate::limits::QUOTA_PATHS_MAX;
 use crate::model::{Quota, QuotaPath};
-use crate::plan::usage_limits;
+use crate::plan::volumes::usage_limits;
 use crate::view::volume::VolInfo;
 use crate::wire::reply::ApiError;
 

@@ -2,7 +2,7 @@
 
 use crate::features::quotas::rules::{Clash, clash};
 use crate::master::Master;
-use crate::master::usage_limits::record_limits;
+use crate::master::volumes::usage_limits::record_limits;
 use crate::model::{Counter, Key, Quota, QuotaPath};
 use crate::wire::reply::{ApiError, errors};
 use std::sync::Arc;

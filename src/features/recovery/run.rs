@@ -5,16 +5,16 @@ pub(crate) mod stranded;
 use super::rules::{Broken, holds_up, may_be_forced};
 use crate::ids::PartitionId;
 use crate::master::Master;
-use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::moves::abandon::abandon;
 use crate::master::moves::meta::{
     add_any_meta_replica, add_meta_replica, delete_meta_replica, force_out_meta_replica,
 };
 use crate::master::moves::replica_meta::add_one;
 use crate::master::moves::replicas::{Deletion, delete_data_replica, makes_way};
+use crate::master::nodes::heartbeat::send_heartbeat_now;
 use crate::model::{Actor, PartitionKey, PartitionKind, Task};
 use crate::mutants::mutant;
-use crate::plan::capability::MOVES;
+use crate::plan::cluster::capability::MOVES;
 use crate::wire::reply::ApiError;
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;

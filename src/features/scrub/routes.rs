@@ -3,12 +3,12 @@
 use super::rules::Order;
 use super::run;
 use super::views::{StatusView, VerifierRow};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::ids::PartitionId;
-use crate::master::replica::Replicas;
-use crate::plan::partition::is_reported;
+use crate::master::replicas::replica::Replicas;
+use crate::plan::volumes::partition::is_reported;
 use crate::wire::reply::{ApiError, errors};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;

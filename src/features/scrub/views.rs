@@ -7,8 +7,8 @@ use crate::model::{
     ScrubSettings,
 };
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::describe;
-use crate::plan::{meta_scrub, overdue};
+use crate::plan::integrity::copies::describe;
+use crate::plan::integrity::{meta_scrub, overdue};
 use crate::state::State;
 use crate::view::units::age;
 use crate::wire::prometheus::Page;
@@ -210,7 +210,7 @@ impl StatusView {
         let meta = &state.scrubber().meta;
         let meta_findings = meta_scrub::findings(state, &state.scrubber().meta, only);
         let runs =
-            only.map_or(all, std::slice::from_ref).iter().map(|run| RunView::of(state, run, &meta));
+            only.map_or(all, std::slice::from_ref).iter().map(|run| RunView::of(state, run, meta));
         let (ended, running) = runs.partition(|run| run.ended_at.is_some());
         let damage = || {
             state

@@ -9,17 +9,17 @@ use super::views::{
 };
 use crate::api::handlers::look;
 use crate::api::handlers::named::{self, Among, Pattern};
-use crate::api::params::Params;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
-use crate::api::typed::Selector;
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
+use crate::api::routing::typed::Selector;
 use crate::features::status::views::events::Matcher;
 use crate::ids::PartitionId;
-use crate::master::masters::silent_from_now;
+use crate::master::group::masters::silent_from_now;
 use crate::model::{PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::partition::Found;
+use crate::plan::volumes::partition::Found;
 use crate::wire::reply::{ApiError, code, quoted};
 
 const EVENTS: &[Input] = &[may("since", Text), may("about", Text), may("count", U32)];

@@ -1,9 +1,9 @@
 //! Snapshot versions of a volume. Only the strategy creates them; `/multiVer/create` has no route.
 
 use crate::api::handlers::volume::named;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::features::versions::restored::current_list;
 use crate::features::versions::rules::version_info;
 use crate::features::versions::run;

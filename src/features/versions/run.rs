@@ -8,7 +8,7 @@ use crate::go::Time;
 use crate::ids::{Term, VolumeId};
 use crate::limits;
 use crate::master::Master;
-use crate::master::volume::volume_name;
+use crate::master::volumes::volume::volume_name;
 use crate::model::{Key, VersionList, VersionStatus, VersionStrategy, VolumeVersion};
 use crate::state::Txn;
 use crate::wire::opcode::Opcode;

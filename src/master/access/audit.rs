@@ -3,7 +3,7 @@
 
 use crate::limits;
 use crate::master::Master;
-use crate::master::caller::{Caller, Request, caller};
+use crate::master::access::caller::{Caller, Request, caller};
 use crate::model::Audited;
 use crate::state::{State, Txn};
 use std::sync::atomic::{AtomicU64, Ordering};

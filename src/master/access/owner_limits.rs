@@ -2,7 +2,7 @@
 //!
 //! Every transaction of such a caller is compared with the records before it, so no route can forget this.
 
-use crate::master::caller::{Standing, caller};
+use crate::master::access::caller::{Standing, caller};
 use crate::model::{Acl, Key, Quota, UidSpace, Volume};
 use crate::mutants::mutant;
 use crate::state::{State, Txn};

@@ -3,10 +3,10 @@
 use crate::env::{Env, Purpose};
 use crate::go;
 use crate::master::Master;
-use crate::master::caller::caller_text;
-use crate::master::stages;
-use crate::master::users::random_text;
-use crate::model::protection::contains;
+use crate::master::access::caller::caller_text;
+use crate::master::access::stages;
+use crate::master::access::users::random_text;
+use crate::model::own::protection::contains;
 use crate::model::{Key, Mode, Proof, Protection, Right, Role};
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, errors, quoted};

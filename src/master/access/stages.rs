@@ -3,9 +3,9 @@
 //! A new one begins in `standard`. One that has served before first learns where its programs run.
 
 use crate::master::Master;
-use crate::master::caller::own_work;
-use crate::master::rights::random_secret;
-use crate::model::protection::{PROGRAM_ADDRESSES_MAX, Program, Stage, is_of_csi};
+use crate::master::access::caller::own_work;
+use crate::master::access::rights::random_secret;
+use crate::model::own::protection::{PROGRAM_ADDRESSES_MAX, Program, Stage, is_of_csi};
 use crate::model::{Key, Mode, Protection};
 use crate::mutants::mutant;
 use crate::state::{State, Txn};

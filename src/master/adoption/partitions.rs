@@ -10,7 +10,7 @@ use crate::model::{
     Actor, DataPartition, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind,
     Phase, Task,
 };
-use crate::plan::adoption::{ACTOR, Group, Step};
+use crate::plan::recovery::adoption::{ACTOR, Group, Step};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors};

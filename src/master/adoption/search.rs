@@ -3,10 +3,10 @@
 
 use crate::ids::PartitionId;
 use crate::master::Master;
-use crate::master::fresh::report_now;
+use crate::master::nodes::fresh::report_now;
 use crate::model::PartitionKind;
-use crate::plan::adoption::Step;
-use crate::plan::reports::NodeKey;
+use crate::plan::cluster::reports::NodeKey;
+use crate::plan::recovery::adoption::Step;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};

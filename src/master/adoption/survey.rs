@@ -5,9 +5,11 @@ use crate::limits;
 use crate::master::Master;
 use crate::model::{Key, PartitionKind, Restored, Survey};
 use crate::mutants::mutant;
-use crate::plan::capability::LOST_DISKS;
 use crate::plan::cluster::Cluster;
-use crate::plan::unrecorded::{ids_ahead, is_surveyed, silent_hosts, unrecorded, was_restored};
+use crate::plan::cluster::capability::LOST_DISKS;
+use crate::plan::recovery::unrecorded::{
+    ids_ahead, is_surveyed, silent_hosts, unrecorded, was_restored,
+};
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, quoted};
 use std::collections::BTreeSet;

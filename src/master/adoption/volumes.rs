@@ -4,13 +4,13 @@ use crate::go::Time;
 use crate::ids::VolumeId;
 use crate::limits;
 use crate::master::Master;
-use crate::master::cleanup::put_tombstone;
-use crate::master::deletion::remove_volume;
-use crate::master::users::{self, NewKeys};
+use crate::master::access::users::{self, NewKeys};
+use crate::master::replicas::cleanup::put_tombstone;
+use crate::master::volumes::deletion::remove_volume;
 use crate::model::{
     ClassQuota, Counter, MediaType, PartitionKey, PartitionKind, VersionList, Volume, VolumeStatus,
 };
-use crate::plan::adoption::NewVolume;
+use crate::plan::recovery::adoption::NewVolume;
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, errors};
 use std::cmp::Reverse;

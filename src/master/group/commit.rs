@@ -7,9 +7,9 @@
 
 use crate::limits;
 use crate::marks::Branch;
-use crate::master::Master;
-use crate::master::speculative::Prepared;
-use crate::master::{audit, caller, setting_history};
+use crate::master::access::{audit, caller};
+use crate::master::group::speculative::Prepared;
+use crate::master::{Master, setting_history};
 use crate::model::{Autopilot, GroupVersion, Key};
 use crate::mutants::mutant;
 use crate::raft::{Draft, ProposeError, Refusal};
@@ -104,7 +104,7 @@ impl Master {
     async fn commit_built(&self, actor: &str, build: Build<'_>) -> Result<(), ApiError> {
         let mut build = |state: &State, txn: &mut Txn<'_>| {
             build(state, txn)?;
-            crate::master::owner_limits::check(state, txn)
+            crate::master::access::owner_limits::check(state, txn)
         };
         caller::end_dry_run(|| {
             let state = self.state();

@@ -3,7 +3,7 @@
 use crate::ids::MasterId;
 use crate::limits;
 use crate::master::Master;
-use crate::master::caller::end_dry_run;
+use crate::master::access::caller::end_dry_run;
 use crate::mutants::mutant;
 use crate::raft::{Change, MemberStatus, MembershipError, ProposeError, Refusal};
 use crate::wire::reply::ApiError;
@@ -29,7 +29,7 @@ pub fn masters(master: &Master) -> BTreeMap<MasterId, String> {
 /// # Errors
 /// Code 1: the group does not allow it, this master does not lead, or the outcome is not known.
 pub async fn add_master(master: &Master, id: MasterId, addr: &str) -> Result<(), ApiError> {
-    crate::master::version::check_newcomer(master, addr).await?;
+    crate::master::group::version::check_newcomer(master, addr).await?;
     let change = Change::Add { id, addr: addr.to_owned(), incarnation: None };
     end_dry_run(|| check(master, &change))?;
     let takes_part = |status: &MemberStatus| {

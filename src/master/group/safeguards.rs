@@ -2,7 +2,7 @@
 
 use crate::limits;
 use crate::master::Master;
-use crate::plan::safeguards::{Backups, Disk, Safeguards};
+use crate::plan::cluster::safeguards::{Backups, Disk, Safeguards};
 use bytes::Bytes;
 use futures::future::join_all;
 use parking_lot::Mutex;

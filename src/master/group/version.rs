@@ -37,7 +37,8 @@ pub(crate) async fn raise_version(master: &Master) {
     master.raft().require_version(if needed > GroupVersion::FIRST { needed } else { 0 });
     let own = cfs_master_base::version::supported();
     let is_raised = needed >= own;
-    let members = || -> BTreeMap<MasterId, String> { crate::master::masters::masters(master) };
+    let members =
+        || -> BTreeMap<MasterId, String> { crate::master::group::masters::masters(master) };
     let asked = members();
     let others = asked.iter().filter(|(id, _)| **id != master.config.id);
     let holds_back = others.map(|(_, addr)| async move {

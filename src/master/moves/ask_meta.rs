@@ -1,13 +1,13 @@
 //! Sends the requests of moves to meta nodes.
 
 use crate::ids::PartitionId;
-use crate::master::loading::load_meta_replica;
 use crate::master::moves::ask::Hosts;
 use crate::master::moves::members::{self, Group};
+use crate::master::replicas::loading::load_meta_replica;
 use crate::model::Move;
-use crate::model::pools::MEMORY_STORE;
+use crate::model::cubefs::pools::MEMORY_STORE;
 use crate::plan::moves::{Answer, Ask};
-use crate::plan::partition::Partition;
+use crate::plan::volumes::partition::Partition;
 use crate::quorum::Quorum;
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;

@@ -9,11 +9,11 @@ use crate::model::{
     RestoreReplica, Task,
 };
 use crate::plan::autopilot::{Decision, Proposal, record_of};
-use crate::plan::life::Life;
+use crate::plan::cluster::replica_life::Life;
 use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::plan::moves::precedence::Rank;
-use crate::plan::partition::{is_stuck, life, live_hosts};
+use crate::plan::volumes::partition::{is_stuck, life, live_hosts};
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, errors};
 

@@ -1,13 +1,13 @@
-//! Records the backups of removed data replicas, and has them deleted (`plan::backups`).
+//! Records the backups of removed data replicas, and has them deleted (`plan::integrity::backups`).
 
 use crate::features::hooks;
 use crate::ids::{PartitionId, Term};
 use crate::master::Master;
-use crate::master::cleanup::still_leads;
-use crate::master::heartbeat::{may_have_set_aside, send_heartbeat_now};
+use crate::master::nodes::heartbeat::{may_have_set_aside, send_heartbeat_now};
+use crate::master::replicas::cleanup::still_leads;
 use crate::model::{Backups, Key, PartitionKind, Scrub};
 use crate::mutants::mutant;
-use crate::plan::backups::{are_all_held, deletable, is_needed, release};
+use crate::plan::integrity::backups::{are_all_held, deletable, is_needed, release};
 use crate::state::Txn;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;

@@ -10,7 +10,7 @@ use crate::model::{
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::movable::{Effect, Stamp, apply_change};
 use crate::plan::moves::{LATE_MAX, MoveChange};
-use crate::plan::writes::AFTERMATH_MAX_SECS;
+use crate::plan::volumes::writes::AFTERMATH_MAX_SECS;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -248,8 +248,8 @@ pub(super) fn remember(
 mod tests {
     use super::*;
     use crate::model::Record;
-    use crate::plan::copies::renewal_secs;
-    use crate::plan::reports::Reports;
+    use crate::plan::cluster::reports::Reports;
+    use crate::plan::integrity::copies::renewal_secs;
     use std::collections::BTreeSet;
     use std::time::Duration;
 

@@ -12,17 +12,17 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::autopilot::Drains;
-use crate::plan::capability::members;
+use crate::plan::cluster::capability::members;
 use crate::plan::cluster::{Cluster, Moment};
-use crate::plan::fence;
 use crate::plan::moves::meta::{self, target};
 use crate::plan::moves::movable::{Effect, Stamp};
 use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::queue::{self, Loads};
-use crate::plan::moves::{Action, AfterAnswer, Answer, Ask, MoveChange, MoveView};
-use crate::plan::moves::{allowed, leftover};
+use crate::plan::moves::waits::Reason;
+use crate::plan::moves::{
+    Action, AfterAnswer, Answer, Ask, MoveChange, MoveView, allowed, fence, leftover,
+};
 use crate::plan::placement::Random;
-use crate::plan::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use std::cmp::Reverse;

@@ -4,8 +4,8 @@ use super::backups::edit_scrub;
 use crate::ids::PartitionId;
 use crate::model::{Actor, Damage, FindingKind, Key, Leftover, Move, PartitionKind, Retention};
 use crate::mutants::mutant;
-use crate::plan::backups;
-use crate::plan::copies::stale_heir;
+use crate::plan::integrity::backups;
+use crate::plan::integrity::copies::stale_heir;
 use crate::plan::moves::gate;
 use crate::state::{State, Txn};
 

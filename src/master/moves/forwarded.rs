@@ -5,12 +5,12 @@
 
 use crate::ids::PartitionId;
 use crate::master::Master;
-use crate::master::fresh::report_now;
+use crate::master::nodes::fresh::report_now;
 use crate::model::PartitionKind;
 use crate::mutants::mutant;
-use crate::plan::capability::FORWARDED_RESULT;
+use crate::plan::cluster::capability::FORWARDED_RESULT;
 use crate::plan::moves::Answer;
-use crate::plan::partition::counts_since;
+use crate::plan::volumes::partition::counts_since;
 use crate::wire::reply::ApiError;
 use std::time::Duration;
 

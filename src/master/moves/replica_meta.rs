@@ -7,21 +7,20 @@ use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::marks::Branch;
 use crate::master::Master;
-use crate::master::cleanup::still_leads;
-use crate::master::version::require_verification;
+use crate::master::group::version::require_verification;
+use crate::master::replicas::cleanup::still_leads;
 use crate::model::{
     Actor, DataPartition, DecommissionStatus, Key, Leftover, Move, PartitionKind, Phase,
     RestoreReplica, Task,
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::fence;
-use crate::plan::moves::allowed;
 use crate::plan::moves::gate::{self, Basis};
 use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::queue::best_target;
 use crate::plan::moves::replica_meta::Repair;
 use crate::plan::moves::room::Incoming;
+use crate::plan::moves::{allowed, fence};
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, errors};
 

@@ -6,9 +6,9 @@
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::Master;
-use crate::master::cleanup::still_leads;
 use crate::master::moves::ask::Hosts;
 use crate::master::moves::requests::Requests;
+use crate::master::replicas::cleanup::still_leads;
 use crate::model::{
     Actor, Counter, DataPartition, Ending, Leftover, Move, PartitionKey, PartitionKind, Phase,
     RestoreReplica, StepTaken, Task,

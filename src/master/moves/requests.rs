@@ -11,24 +11,23 @@ use super::replicas::{asked, asked_now, check_deletion, performing, start, taken
 use super::{Deletion, MetaMove};
 use crate::ids::{NodeId, PartitionId, Term};
 use crate::master::Master;
-use crate::master::version::require_verification;
+use crate::master::group::version::require_verification;
 use crate::model::{
     Actor, DataPartition, Ending, InternedList, Key, MetaPartition, Move, Origin, PartitionKey,
     PartitionKind, Phase, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
-use crate::plan::capability::may_copy;
 use crate::plan::cluster::Cluster;
-use crate::plan::eligibility::{Chooser, NewReplica, Site};
-use crate::plan::fence;
-use crate::plan::life::Life;
+use crate::plan::cluster::capability::may_copy;
+use crate::plan::cluster::replica_life::Life;
 use crate::plan::moves::gate::may_be_expelled;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::{Stamp, has_old_replica};
 use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::room::Incoming;
-use crate::plan::moves::{MoveChange, allowed, fields, meta};
-use crate::plan::partition::{is_lost, life};
+use crate::plan::moves::{MoveChange, allowed, fence, fields, meta};
+use crate::plan::placement::eligibility::{Chooser, NewReplica, Site};
+use crate::plan::volumes::partition::{is_lost, life};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors, no_node};

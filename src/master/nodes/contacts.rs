@@ -4,7 +4,7 @@ use super::lag;
 use crate::master::Master;
 use crate::mutants::mutant;
 use crate::nodes::Contact;
-use crate::plan::reports::Silent;
+use crate::plan::cluster::reports::Silent;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

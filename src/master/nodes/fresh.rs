@@ -1,13 +1,13 @@
 //! Reports that are newer than a question. A node that has just stopped counts as live for 18 s more.
 
 use crate::master::Master;
-use crate::master::heartbeat::{Heartbeats, heartbeat_opcode};
+use crate::master::nodes::heartbeat::{Heartbeats, heartbeat_opcode};
 use crate::model::PartitionKind;
 use crate::mutants::mutant;
 use crate::nodes::{CallError, new_task};
-use crate::plan::capability::REQUEST_ID;
-use crate::plan::readdressed::is_unheard;
-use crate::plan::reports::{NodeKey, Visitor};
+use crate::plan::cluster::capability::REQUEST_ID;
+use crate::plan::cluster::reports::{NodeKey, Visitor};
+use crate::plan::recovery::readdressed::is_unheard;
 use crate::wire::report::Response;
 use crate::wire::result_code::ResultCode;
 use crate::wire::task::Subject;

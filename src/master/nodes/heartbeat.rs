@@ -15,7 +15,7 @@ use crate::ids::{NodeId, PartitionId};
 use crate::limits;
 use crate::master::Master;
 use crate::model::{DataNode, PartitionKind};
-use crate::plan::liveness::Liveness;
+use crate::plan::cluster::liveness::Liveness;
 use crate::wire::opcode::Opcode;
 use crate::wire::task::Subject;
 use std::sync::Arc;

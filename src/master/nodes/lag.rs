@@ -6,7 +6,7 @@ use crate::master::Master;
 use crate::model::PartitionKind;
 use crate::nodes::Contact;
 use crate::plan::cluster::Cluster;
-use crate::plan::liveness::Liveness;
+use crate::plan::cluster::liveness::Liveness;
 use std::time::Duration;
 
 /// So many nodes hardly fail to report at once by their own fault.

@@ -5,7 +5,7 @@
 
 use crate::limits::HEARTBEAT_INTERVAL;
 use crate::mutants::mutant;
-use crate::plan::reports::NodeKey;
+use crate::plan::cluster::reports::NodeKey;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ use crate::model::{
     ReplicaDisk, Survey,
 };
 use crate::mutants::mutant;
-use crate::plan::reports::{Change, Correction};
+use crate::plan::cluster::reports::{Change, Correction};
 use crate::state::Txn;
 use crate::wire::peer::Peer;
 

@@ -3,7 +3,7 @@
 use super::forecast::{STEPS_MAX, has_stalled};
 use super::{Engine, Snapshot};
 use crate::model::DecommissionStatus as Status;
-use crate::plan::forecast::{DrainEnds, Drained};
+use crate::plan::autopilot::forecast::{DrainEnds, Drained};
 use crate::plan::moves::drain::{is_in_progress, meta};
 use crate::state::State;
 use std::collections::BTreeSet;

@@ -4,7 +4,7 @@ use super::engine::Engine;
 use super::world::{Disk, Link, Node};
 use crate::ids::{NodeId, NodeSetId};
 use crate::model::{Counter, DataNode, NodeSet, Outage, PartitionKind, PartitionStatus};
-use crate::plan::node_set::set_with_most_room;
+use crate::plan::placement::node_set::set_with_most_room;
 use std::collections::BTreeMap;
 
 pub enum Event {

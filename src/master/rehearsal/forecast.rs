@@ -2,8 +2,8 @@
 
 use super::{Engine, Event, Snapshot};
 use crate::model::{Duty, DutyMode};
+use crate::plan::autopilot::forecast::Forecast;
 use crate::plan::autopilot::record_of;
-use crate::plan::forecast::Forecast;
 use std::time::Duration;
 
 /// Several hours of healing without a pause.

@@ -3,7 +3,7 @@
 use crate::ids::VolumeId;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
-use crate::plan::writes::is_open;
+use crate::plan::volumes::writes::is_open;
 use crate::view::units::count;
 use crate::wire::reply::abridged;
 use std::collections::{BTreeMap, BTreeSet};

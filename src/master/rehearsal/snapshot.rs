@@ -6,7 +6,7 @@ use super::traffic::Speeds;
 use super::world::World;
 use crate::model::{Record, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::rules::Rules;
+use crate::plan::cluster::settings::Rules;
 use crate::state::{Loader, State};
 use flate2::{Compression, bufread::GzDecoder, write::GzEncoder};
 use serde::{Deserialize, Serialize};

@@ -6,8 +6,8 @@ use crate::model::{
     DataPartition, Duty, DutyMode, MediaType, PartitionKey, PartitionKind, ReplicaDisk,
 };
 use crate::plan::autopilot::{Obstacle, WhatIf};
-use crate::plan::capacity::Verdict;
 use crate::plan::moves::drain::node::{self, NodeDecommission};
+use crate::plan::placement::capacity::Verdict;
 use crate::plan::world::choices::for_all;
 use crate::plan::world::{self, data_addr};
 use std::collections::BTreeMap;

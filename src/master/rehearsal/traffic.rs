@@ -2,8 +2,8 @@
 
 use crate::limits::GIB;
 use crate::model::{Ending, Move, PartitionKey};
+use crate::plan::cluster::reports::sum;
 use crate::plan::moves::settling::proof_takes;
-use crate::plan::reports::sum;
 use crate::state::State;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -2,13 +2,12 @@
 
 use crate::ids::PartitionId;
 use crate::model::{PartitionKey, PartitionKind, PartitionStatus, Phase};
-use crate::plan::broken;
-use crate::plan::cluster::Cluster;
-use crate::plan::life::Life;
+use crate::plan::cluster::replica_life::Life;
+use crate::plan::cluster::reports::sum;
+use crate::plan::cluster::{Cluster, broken};
 use crate::plan::moves::meta::size::MetaSizes;
 use crate::plan::moves::room::size_of;
-use crate::plan::partition::{self, leader, lives};
-use crate::plan::reports::sum;
+use crate::plan::volumes::partition::{self, leader, lives};
 use crate::state::State;
 use crate::wire::release::Release;
 use cfs_master_base::quorum::Quorum;

@@ -10,7 +10,7 @@ use crate::limits;
 use crate::marks::Branch;
 use crate::master::Master;
 use crate::master::live::Live;
-use crate::master::volume::remove_unborn_volume;
+use crate::master::volumes::volume::remove_unborn_volume;
 use crate::model::{CreateIntent, Key, PartitionKey, PartitionKind, Tombstone};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
@@ -20,8 +20,7 @@ use crate::wire::opcode::Opcode;
 use crate::wire::request::{DeleteDataPartitionRequest, MetaPartitionRequest};
 use crate::wire::task::Subject;
 use futures::stream::{self, StreamExt};
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A backlog of deletions is worked off without waiting for the next round, while the nodes keep up.
 const BATCHES_PER_ROUND_MAX: usize = 4;

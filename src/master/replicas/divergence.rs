@@ -1,20 +1,20 @@
 //! Compares the replicas of a meta partition before one of them leads, is copied or leaves, and records which
-//! deviate (`plan::meta_agreement`).
+//! deviate (`plan::integrity::meta_agreement`).
 //!
 //! A new replica is a copy of the raft leader. So a deviating replica spreads only while it leads.
 
 use crate::ids::{PartitionId, Term};
 use crate::master::Master;
-use crate::master::caller::own_work;
-use crate::master::leaders::ask_to_lead;
-use crate::master::loading::load_meta_replica;
+use crate::master::access::caller::own_work;
+use crate::master::replicas::leaders::ask_to_lead;
+use crate::master::replicas::loading::load_meta_replica;
 use crate::model::{Divergence, MetaPartition, PartitionKey, PartitionKind};
 use crate::mutants::mutant;
-use crate::plan::copies::{is_complete, unverified};
-use crate::plan::meta_agreement::{Groups, Sample, Samples, Verdict, agree};
-use crate::plan::partition::{Partition, leader, live_hosts};
-use crate::plan::power_loss;
-use crate::plan::stuck::Sign;
+use crate::plan::cluster::stuck::Sign;
+use crate::plan::integrity::copies::{is_complete, unverified};
+use crate::plan::integrity::meta_agreement::{Groups, Sample, Samples, Verdict, agree};
+use crate::plan::integrity::power_loss;
+use crate::plan::volumes::partition::{Partition, leader, live_hosts};
 use crate::wire::reply::{ApiError, errors};
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
 use futures::future::join_all;

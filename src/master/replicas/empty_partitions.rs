@@ -5,17 +5,15 @@
 //! backup. A node that is down deletes its replica when it is back.
 
 use crate::env::Mono;
-use crate::go;
 use crate::ids::{PartitionId, Term, VolumeId};
-use crate::limits;
 use crate::master::Master;
-use crate::master::cleanup::still_leads;
+use crate::master::replicas::cleanup::still_leads;
 use crate::model::{Freeze, Leftover, MetaPartition, PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
-use crate::plan::empty_partitions::{Frozen, Uploads, judge, to_freeze};
-use crate::plan::meta_partition::leader;
 use crate::plan::moves::gate::{Permit, permit_cleaning};
+use crate::plan::volumes::empty_partitions::{Frozen, Uploads, judge, to_freeze};
+use crate::plan::volumes::meta_partition::leader;
 use crate::view::meta_partition::CleanTask;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
@@ -24,6 +22,7 @@ use crate::wire::request::{
     FreezeMetaPartitionRequest, ListMultipartsRequest, MetaPartitionRequest,
 };
 use crate::wire::task::Subject;
+use crate::{go, limits};
 use futures::future::join_all;
 use serde::Deserialize;
 use serde::de::IgnoredAny;

@@ -2,12 +2,12 @@
 
 use crate::ids::Term;
 use crate::master::Master;
-use crate::master::cleanup::still_leads;
-use crate::master::divergence::check_heir;
+use crate::master::replicas::cleanup::still_leads;
+use crate::master::replicas::divergence::check_heir;
 use crate::model::{DataPartition, PartitionKey, PartitionKind};
-use crate::plan::copies::{is_hidden, may_lead};
-use crate::plan::leaders::{Transfer, spread};
-use crate::plan::partition::{Partition, leader, live_hosts};
+use crate::plan::integrity::copies::{is_hidden, may_lead};
+use crate::plan::placement::leaders::{Transfer, spread};
+use crate::plan::volumes::partition::{Partition, leader, live_hosts};
 use crate::wire::opcode::Opcode;
 use crate::wire::task::Subject;
 use std::collections::BTreeSet;

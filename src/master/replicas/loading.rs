@@ -3,17 +3,16 @@
 use crate::go::List;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::master::Master;
-use crate::master::checks::{Check, due};
-use crate::master::probes::is_suspicious;
-use crate::master::replica::on;
+use crate::master::replicas::checks::{Check, due};
+use crate::master::replicas::probes::is_suspicious;
+use crate::master::replicas::replica::on;
 use crate::model::PartitionKind;
-use crate::plan::data_partition;
-use crate::plan::meta_contents::Differences;
-use crate::plan::meta_contents::compare;
-use crate::plan::meta_scrub::counts_differ;
+use crate::plan::cluster::reports::{MetaPartitionReports, sum};
+use crate::plan::integrity::meta_contents::{Differences, compare};
+use crate::plan::integrity::meta_scrub::counts_differ;
 use crate::plan::moves::room::has_free_space;
-use crate::plan::partition::leader;
-use crate::plan::reports::{MetaPartitionReports, sum};
+use crate::plan::volumes::data_partition;
+use crate::plan::volumes::partition::leader;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::report::{LoadDataPartitionResponse, MetaPartitionLoadResponse};
@@ -21,8 +20,7 @@ use crate::wire::request::{LoadDataPartitionRequest, MetaPartitionRequest};
 use crate::wire::task::{Subject, status};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt};
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The results of loading meta partitions.
 #[derive(Default)]

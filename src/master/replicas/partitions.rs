@@ -9,23 +9,23 @@ use crate::ids::{PartitionId, Term, VolumeId};
 use crate::marks::Branch;
 use crate::master::Master;
 use crate::master::adoption::survey::make_room;
-use crate::master::cleanup::abandon;
-use crate::master::fault_domains::prepare_groups;
-use crate::master::fresh::await_disks;
 use crate::master::live::Live;
-use crate::master::ongoing::Doing;
-use crate::model::pools::MEMORY_STORE;
+use crate::master::nodes::fault_domains::prepare_groups;
+use crate::master::nodes::fresh::await_disks;
+use crate::master::replicas::cleanup::abandon;
+use crate::master::replicas::ongoing::Doing;
+use crate::model::cubefs::pools::MEMORY_STORE;
 use crate::model::{
     CreateIntent, DataPartition, Key, MediaType, MetaPartition, PartitionKey, PartitionKind,
     ReplicaDisk, Volume, VolumeStatus,
 };
 use crate::mutants::mutant;
 use crate::nodes::CallError;
-use crate::plan::broken::unusable_disks;
 use crate::plan::cluster::Moment;
-use crate::plan::meta_partition::Range;
+use crate::plan::cluster::broken::unusable_disks;
 use crate::plan::placement::{self, Chosen, Demand};
-use crate::plan::unrecorded::counter_of;
+use crate::plan::recovery::unrecorded::counter_of;
+use crate::plan::volumes::meta_partition::Range;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;

@@ -1,6 +1,6 @@
 //! Finds out whether partitions take writes, and which replicas take part in raft. Reports do not say.
 //!
-//! `due.rs` decides when a partition is probed, `data.rs` and `meta.rs` probe it, and `plan::stuck` keeps the results.
+//! `due.rs` decides when a partition is probed, `data.rs` and `meta.rs` probe it, and `plan::cluster::stuck` keeps the results.
 
 mod data;
 mod due;
@@ -15,14 +15,14 @@ use crate::master::moves::backups::edit_scrub;
 use crate::model::{DataPartition, Overdue, PartitionKey, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::unverified;
-use crate::plan::life::Life;
-use crate::plan::liveness::Liveness;
-use crate::plan::margin::quorum;
-use crate::plan::partition::{Partition, may_be_loading, reported_life};
-use crate::plan::power_loss;
-use crate::plan::read_only::data_reason;
-use crate::plan::stuck::{Response, Seen, Sign, is_moving};
+use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::replica_life::Life;
+use crate::plan::cluster::stuck::{Response, Seen, Sign, is_moving};
+use crate::plan::integrity::copies::unverified;
+use crate::plan::integrity::power_loss;
+use crate::plan::placement::margin::quorum;
+use crate::plan::volumes::partition::{Partition, may_be_loading, reported_life};
+use crate::plan::volumes::read_only::data_reason;
 use due::{Causes, Queue, Turn};
 use futures::stream::{self, StreamExt};
 use std::collections::{BTreeMap, BTreeSet};

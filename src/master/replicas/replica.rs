@@ -4,14 +4,16 @@ use crate::env::Mono;
 use crate::ids::{NodeId, PartitionId};
 use crate::master::Master;
 use crate::master::moves::ask::Hosts;
-use crate::master::moves::extents::{Listing, NORMAL, list};
+use crate::master::moves::filling::extents::{Listing, NORMAL, list};
 use crate::master::moves::members::ask_each;
 use crate::master::moves::repairing::setting_flag;
 use crate::model::DataPartition;
 use crate::nodes::CallError;
-use crate::plan::copies::{gained_replica_at, gains_replica, hides_replica, renewal_secs};
-use crate::plan::fence::hides_replica_behind_fence;
+use crate::plan::integrity::copies::{
+    gained_replica_at, gains_replica, hides_replica, renewal_secs,
+};
 use crate::plan::moves::Answer;
+use crate::plan::moves::fence::hides_replica_behind_fence;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::{FLAG_PROTO_VERSION, Packet};
 use crate::wire::peer::Peer;
@@ -90,7 +92,7 @@ impl Replicas<'_> {
     }
 
     /// An overwrite of no bytes in no extent changes only the applied index. All hosts but the raft leader refuse it.
-    /// A node without [`DIRECTED_START`](crate::plan::capability::DIRECTED_START) treats it as a write, and stops
+    /// A node without [`DIRECTED_START`](crate::plan::cluster::capability::DIRECTED_START) treats it as a write, and stops
     /// its raft if that fails.
     pub(crate) async fn overwrite_nothing(&self, host: &str) -> Result<(), CallError> {
         let mut request = Packet::request(Opcode::RANDOM_WRITE, 0, self.id, Bytes::new());

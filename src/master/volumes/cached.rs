@@ -2,22 +2,21 @@
 //! Rebuilt by the rounds of checks, and for a client that asks after the volume has changed.
 
 use crate::env::Mono;
-use crate::go;
 use crate::ids::VolumeId;
-use crate::limits;
 use crate::master::Master;
-use crate::master::followed::Of;
+use crate::master::volumes::followed::Of;
 use crate::model::{PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
 use crate::plan::cluster::{Cluster, Moment};
-use crate::plan::confirmed::has_current_ranges;
-use crate::plan::pieces::{Scope, is_large};
+use crate::plan::recovery::confirmed::has_current_ranges;
+use crate::plan::volumes::pieces::{Scope, is_large};
 use crate::view::data_partition::DataPartitionsView;
 use crate::view::large_volume::LargeView;
 use crate::view::{client, inherited};
 use crate::wire::gzip::Ready;
 use crate::wire::reply::{ApiError, errors};
 use crate::wire::spliced::Prepared;
+use crate::{go, limits};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;

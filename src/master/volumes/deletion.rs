@@ -5,17 +5,18 @@
 use crate::ids::{Term, VolumeId};
 use crate::limits;
 use crate::marks::Branch;
-use crate::master::cleanup::{delete_replica, put_tombstone, still_leads};
-use crate::master::marking::release_due_deletions;
-use crate::master::mounts::may_be_mounted;
+use crate::master::Master;
+use crate::master::access::users;
 use crate::master::moves::changes::may_come_back;
-use crate::master::volume::volume_name;
-use crate::master::{Master, users};
+use crate::master::replicas::cleanup::{delete_replica, put_tombstone, still_leads};
+use crate::master::volumes::marking::release_due_deletions;
+use crate::master::volumes::mounts::may_be_mounted;
+use crate::master::volumes::volume::volume_name;
 use crate::model::{
     Counter, DataPartition, Key, MetaPartition, PartitionKey, PartitionKind, Volume,
 };
 use crate::mutants::mutant;
-use crate::plan::volume;
+use crate::plan::volumes::volume;
 use crate::state::{State, Txn};
 use futures::future::join_all;
 

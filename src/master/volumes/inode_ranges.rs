@@ -1,23 +1,23 @@
 //! Changes the inode ranges of a volume: splits its last meta partition, and opens a last range that has an end.
-//! `plan::meta_partition` says why a split takes two commits.
+//! `plan::volumes::meta_partition` says why a split takes two commits.
 
 use crate::env::Purpose;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits;
 use crate::master::Master;
-use crate::master::fresh::report_now;
-use crate::master::partitions::{
+use crate::master::nodes::fresh::report_now;
+use crate::master::replicas::partitions::{
     BuiltMetaPartition, build_meta_partition, commit_meta_partitions, discard_meta_partitions,
 };
-use crate::master::volume::volume_name;
+use crate::master::volumes::volume::volume_name;
 use crate::model::{MetaPartition, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::meta_partition::{
+use crate::plan::recovery::unrecorded::was_restored;
+use crate::plan::volumes::meta_partition::{
     self, Split, end_to_propose, has_agreed, last_of_volume, leader, live_hosts, new_end_allowed,
     ranges_after, split_allowed,
 };
-use crate::plan::unrecorded::was_restored;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::{ApiError, errors};
 use crate::wire::request::UpdateMetaPartitionRequest;

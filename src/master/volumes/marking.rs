@@ -5,13 +5,14 @@
 use crate::env::Mono;
 use crate::go::Time;
 use crate::ids::VolumeId;
-use crate::master::caller::{Standing, caller};
-use crate::master::loading::is_empty;
-use crate::master::{Master, users};
+use crate::master::Master;
+use crate::master::access::caller::{Standing, caller};
+use crate::master::access::users;
+use crate::master::replicas::loading::is_empty;
 use crate::model::{Volume, VolumeStatus};
 use crate::mutants::mutant;
-use crate::plan::volume::{DeletionStep, counts_as_deleted, deletion_step};
-use crate::plan::writes::note_reopening;
+use crate::plan::volumes::volume::{DeletionStep, counts_as_deleted, deletion_step};
+use crate::plan::volumes::writes::note_reopening;
 use crate::wire::reply::{ApiError, code, errors};
 use std::collections::BTreeMap;
 

@@ -7,7 +7,7 @@
 use crate::env::Mono;
 use crate::ids::VolumeId;
 use crate::master::Master;
-use crate::master::caller::own_work;
+use crate::master::access::caller::own_work;
 use crate::model::Volume;
 use crate::mutants::mutant;
 use std::collections::BTreeMap;

@@ -5,7 +5,7 @@ use crate::ids::VolumeId;
 use crate::master::Master;
 use crate::model::{Quota, Record, UidLimit, UidSpace};
 use crate::mutants::mutant;
-use crate::plan::usage_limits::{quotas, users};
+use crate::plan::volumes::usage_limits::{quotas, users};
 use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 

@@ -5,22 +5,20 @@
 
 use crate::ids::VolumeId;
 use crate::limits;
+use crate::master::Master;
+use crate::master::access::{caller, users};
 use crate::master::adoption::survey::make_room;
-use crate::master::caller;
-use crate::master::ongoing::Doing;
-use crate::master::partitions::{
+use crate::master::replicas::ongoing::Doing;
+use crate::master::replicas::partitions::{
     CREATIONS_AT_A_TIME, build_meta_partition, commit_meta_partitions, create_data_partitions,
     discard_meta_partitions,
 };
 use crate::master::settings::UNFREEZE;
-use crate::master::{Master, users};
-use crate::model::MediaType;
-use crate::model::{Counter, Key, VersionList, Volume, VolumeIntent, VolumeStatus};
+use crate::model::{Counter, Key, MediaType, VersionList, Volume, VolumeIntent, VolumeStatus};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::meta_partition::initial_ranges;
-use crate::plan::placement::{Demand, Selectors, choose_for};
-use crate::plan::zone_check;
+use crate::plan::placement::{Demand, Selectors, choose_for, zone_check};
+use crate::plan::volumes::meta_partition::initial_ranges;
 use crate::state::State;
 use crate::wire::reply::{ApiError, code, errors};
 

@@ -1,4 +1,4 @@
-//! Scrubs that are still owed, and the restarts that they are for. `plan::overdue` says why.
+//! Scrubs that are still owed, and the restarts that they are for. `plan::integrity::overdue` says why.
 
 use crate::DataPartition;
 use crate::ids::PartitionId;

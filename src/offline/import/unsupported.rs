@@ -1,6 +1,6 @@
 //! Finds the features of CubeFS 3.6 in a store that this master cannot honour.
 
-use crate::model::pools::{self, DEFAULT_REGION, MEMORY_STORE};
+use crate::model::cubefs::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use serde_json::Value;
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! Asks the storage nodes what they hold, in place of a master.
 
-use crate::api::posts;
+use crate::api::connection::posts;
 use crate::env::Env;
 use crate::model::PartitionKind;
 use crate::nodes::{NodeClient, Shared, encode, new_task};

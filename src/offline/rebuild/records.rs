@@ -7,8 +7,8 @@ use super::census::Census;
 use super::groups::{Group, groups};
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::limits::{GIB, INODE_MAX};
-use crate::model::topology::zone_or_default;
-use crate::model::volume::usual_count;
+use crate::model::cubefs::topology::zone_or_default;
+use crate::model::cubefs::volume::usual_count;
 use crate::model::{
     ClusterValue, Counter, DataNode, DataPartition, MediaType, MetaNode, MetaPartition, NodeSet,
     PartitionKind, Record, ReplicaDisk, Volume, Zone, key,

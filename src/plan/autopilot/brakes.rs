@@ -3,7 +3,7 @@
 use super::planner::Planner;
 use super::{DAY_SECS, Senses};
 use crate::cluster::Cluster;
-use crate::maintenance::quiet;
+use crate::cluster::maintenance::quiet;
 use crate::model::{Autopilot, Brake, Duty, GroupVersion, QuietKind};
 use crate::mutants::mutant;
 use crate::state::State;

@@ -6,15 +6,15 @@ use super::part::{Flaws, Part, Replica};
 use super::planner::{Place, Planner};
 use super::status::Obstacle;
 use crate::autopilot::last_sizes;
-use crate::capability::may_copy_among;
 use crate::cluster::Cluster;
-use crate::copies::{may_hold_only_version, renewal_secs};
-use crate::eligibility::NewReplica;
+use crate::cluster::capability::may_copy_among;
+use crate::integrity::copies::{may_hold_only_version, renewal_secs};
 use crate::model::{Actor, Cause, Duty, PartitionKey, PartitionKind, Task};
 use crate::moves::gate::is_kept;
 use crate::moves::meta::allowed::is_time;
 use crate::mutants::mutant;
-use crate::partition::may_be_loading;
+use crate::placement::eligibility::NewReplica;
+use crate::volumes::partition::may_be_loading;
 use std::time::Duration;
 
 /// Comparing so many node sets costs as much as examining a partition.

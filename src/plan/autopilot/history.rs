@@ -1,8 +1,8 @@
 //! What recent moves rule out. A new leader reads it from the records of past moves.
 
 use super::{DAY_SECS, HOUR_SECS};
-use crate::changed::changes;
 use crate::cluster::Cluster;
+use crate::cluster::changed::changes;
 use crate::ids::NodeId;
 use crate::limits::GIB;
 use crate::model::{Duty, Ending, PartitionKey, PartitionKind, PastMove};

@@ -7,9 +7,9 @@
 
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
+use crate::integrity::origins::{is_pair_with_copy, was_single};
 use crate::model::{Autopilot, DataPartition, LastSizes, PartitionKind};
 use crate::mutants::mutant;
-use crate::origins::{is_pair_with_copy, was_single};
 use crate::state::State;
 use std::collections::BTreeMap;
 

@@ -1,17 +1,18 @@
 //! Nodes and disks as they will be when the moves in flight have ended.
 
 use super::history::History;
-use crate::broken;
-use crate::cluster::Cluster;
-use crate::eligibility::{Chooser, Force, NewReplica, OF_NODES, Site, UNSTEADY, of_disk};
+use crate::cluster::maintenance::is_in_maintenance;
+use crate::cluster::{Cluster, broken};
 use crate::ids::NodeSetId;
-use crate::maintenance::is_in_maintenance;
 use crate::model::{Autopilot, DataNode, Duty, MetaNode, Overdue, PartitionKind, PartitionStatus};
 use crate::moves::drain;
 use crate::moves::meta::size::MetaSizes;
 use crate::placement::ZoneMap;
-use crate::racks::Rack;
-use crate::usable::{data_node_offline, partitions_and_limit};
+use crate::placement::eligibility::{
+    Chooser, Force, NewReplica, OF_NODES, Site, UNSTEADY, of_disk,
+};
+use crate::placement::racks::Rack;
+use crate::placement::usable::{data_node_offline, partitions_and_limit};
 use crate::wire::report::DiskStat;
 use std::collections::BTreeMap;
 use std::ops::Deref;

@@ -10,12 +10,12 @@ use super::layout::{Disk, Load, Node};
 use super::part::{Part, Replica};
 use super::planner::{Place, Planner};
 use super::status::Spread;
-use crate::eligibility::Facts;
 use crate::ids::{NodeSetId, PartitionId};
 use crate::model::{Cause, Counter, Duty, PartitionKind, PendingMove};
+use crate::placement::eligibility::Facts;
 use crate::state::State;
 
-use crate::reports::sum;
+use crate::cluster::reports::sum;
 use std::collections::BTreeMap;
 
 /// `space` starts above the fill `full`, and stops at `relieved`. `balance` starts when a node is further than `uneven`

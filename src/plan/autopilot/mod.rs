@@ -17,6 +17,7 @@ mod backlog;
 mod brakes;
 mod correct;
 mod drains;
+pub mod forecast;
 mod history;
 pub(crate) mod last_sizes;
 mod layout;

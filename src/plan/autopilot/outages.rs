@@ -4,17 +4,17 @@
 
 use super::brakes::is_new_leader;
 use crate::cluster::Cluster;
+use crate::cluster::liveness::Liveness;
+use crate::cluster::maintenance::is_in_maintenance;
+use crate::cluster::names::compare;
 use crate::ids::NodeSetId;
-use crate::liveness::Liveness;
-use crate::maintenance::is_in_maintenance;
-use crate::model::nodes::DEFAULT_RACK;
+use crate::model::cubefs::nodes::DEFAULT_RACK;
 use crate::model::{Autopilot, Brake, Outage, PartitionKind};
 use crate::mutants::mutant;
-use crate::names::compare;
-use crate::partition::{Partition, leader, live_hosts, members};
 use crate::placement::machine;
+use crate::placement::racks::name_or_default;
 use crate::quorum::Quorum;
-use crate::racks::name_or_default;
+use crate::volumes::partition::{Partition, leader, live_hosts, members};
 use cfs_master_base::marks::Branch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -2,10 +2,9 @@
 
 use super::layout::{Layout, Node};
 use crate::cluster::Cluster;
-use crate::copies::is_condemned;
-use crate::eligibility::{Chooser, NewReplica};
+use crate::cluster::replica_life::Life;
 use crate::ids::PartitionId;
-use crate::life::Life;
+use crate::integrity::copies::is_condemned;
 use crate::model::{
     Cause, DecommissionStatus, Duty, Freeze, MediaType, PartitionKey, PartitionKind, Phase,
     RestoreReplica, Volume,
@@ -14,12 +13,13 @@ use crate::moves::disks::has_failed;
 use crate::moves::precedence::{Rank, yields};
 use crate::moves::room::size_of;
 use crate::mutants::mutant;
-use crate::partition::{Partition, is_lost, is_stuck, life_of};
+use crate::placement::eligibility::{Chooser, NewReplica};
+use crate::placement::racks::RackLevel;
 use crate::placement::{ZoneRule, distinct, machine};
 use crate::quorum::Quorum;
-use crate::racks::RackLevel;
 use crate::state::State;
-use crate::volume::may_be_removed;
+use crate::volumes::partition::{Partition, is_lost, is_stuck, life_of};
+use crate::volumes::volume::may_be_removed;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Replica {

@@ -8,16 +8,16 @@ use super::part::{Part, Replica};
 use super::status::{Progress, Proposal};
 use super::{DAY_SECS, HOUR_SECS, LOOKS_MAX};
 use crate::cluster::Cluster;
-use crate::copies::is_inherited;
-use crate::eligibility::{NewReplica, OF_REPLICAS, Site};
+use crate::cluster::reports::sum;
+use crate::integrity::copies::is_inherited;
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::model::{
     Autopilot, Brake, Cause, Duty, DutyMode, Move, PartitionKey, PartitionKind, PendingMove, Phase,
 };
 use crate::moves::settling::has_copied;
 use crate::mutants::mutant;
-use crate::reports::sum;
-use crate::writes::Budgets;
+use crate::placement::eligibility::{NewReplica, OF_REPLICAS, Site};
+use crate::volumes::writes::Budgets;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// No repair or drain fills a node or disk beyond this, and no other move beyond the second.

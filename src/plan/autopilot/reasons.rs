@@ -2,7 +2,7 @@
 
 use super::{Obstacle, Pilot, Status};
 use crate::model::{Autopilot, Cause, Duty, DutyMode, PartitionKey};
-use crate::waits::Reason;
+use crate::moves::waits::Reason;
 
 impl Status {
     /// Why a duty starts nothing; `None` if it does.

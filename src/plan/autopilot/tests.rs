@@ -1,6 +1,7 @@
 mod small_worlds;
 
 use super::*;
+use crate::cluster::reports::Reports;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::limits::GIB;
 use crate::model::{
@@ -8,7 +9,6 @@ use crate::model::{
     GroupVersion, MediaType, Move, PartitionKind, PastMove, Phase, ReplicaDisk, Restored, Task,
     Volume,
 };
-use crate::reports::Reports;
 use crate::wire::report::{DiskStat, MetaPartitionReport};
 use crate::world::{
     World, data_addr, data_heartbeat, data_report, meta_addr, meta_heartbeat, meta_report,

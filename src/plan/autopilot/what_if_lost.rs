@@ -5,8 +5,8 @@ use super::layout::Layout;
 use super::planner::Planner;
 use super::record_of;
 use crate::cluster::Cluster;
-use crate::eligibility::Site;
 use crate::model::{Autopilot, Duty, PartitionKey, PartitionKind};
+use crate::placement::eligibility::Site;
 use crate::state::State;
 
 /// How many replicas of the `lost` nodes `heal` could not put on the `targets`. It examines at most `limit`.

@@ -1,25 +1,27 @@
 //! Whether a data partition may lose or gain a replica.
 
 use super::BACK_WITHIN;
-use crate::broken::is_broken;
-use crate::capability::may_copy;
 use crate::cluster::Cluster;
-use crate::copies::is_complete;
-use crate::data_partition::{leader, life, live_hosts};
-use crate::eligibility::{Chooser, LEFTOVER, MEDIUM, MIXED_RELEASES, NewReplica, RELEASE, Site};
-use crate::fence;
+use crate::cluster::broken::is_broken;
+use crate::cluster::capability::may_copy;
+use crate::cluster::liveness::Liveness;
+use crate::cluster::replica_life::Life;
 use crate::ids::PartitionId;
-use crate::life::Life;
-use crate::liveness::Liveness;
+use crate::integrity::copies::is_complete;
 use crate::model::{
     DataPartition, Displaced, InternedList, Move, PartitionKey, PartitionKind, PartitionStatus,
     PastMove, Phase,
 };
+use crate::moves::fence;
 use crate::mutants::mutant;
-pub use crate::partition::has_unheard_hosts;
-use crate::partition::{Partition, count_hosts, counts_since, members, spread};
+use crate::placement::eligibility::{
+    Chooser, LEFTOVER, MEDIUM, MIXED_RELEASES, NewReplica, RELEASE, Site,
+};
 use crate::quorum::Quorum;
 use crate::state::State;
+use crate::volumes::data_partition::{leader, life, live_hosts};
+pub use crate::volumes::partition::has_unheard_hosts;
+use crate::volumes::partition::{Partition, count_hosts, counts_since, members, spread};
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors, no_node};
 use std::time::Duration;
@@ -569,8 +571,7 @@ mod tests {
                 }
                 assert_eq!(forgotten_member(&world.view(), &dp), forgotten, "{has_ended}");
 
-                let mut scrub = Scrub::default();
-                scrub.restored_at = Some(world.wall() - 1);
+                let scrub = Scrub { restored_at: Some(world.wall() - 1), ..Default::default() };
                 world.put(scrub);
                 assert_eq!(forgotten_member(&world.view(), &dp), None, "after a restore");
             }

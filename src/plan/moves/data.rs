@@ -16,16 +16,16 @@ use super::{
     RETRY_AFTER_SECS, Reached, UPGRADE_FIRST, allowed, attempts, finish, wait, wait_to_remove,
     wait_until,
 };
-use crate::capability::may_copy;
-use crate::copies::{is_complete, may_hold_only_version, may_lead, renewal_secs};
-use crate::fence::{self, APPENDS_CONTINUE};
-use crate::life::Life;
+use crate::cluster::capability::may_copy;
+use crate::cluster::replica_life::Life;
+use crate::integrity::copies::{is_complete, may_hold_only_version, may_lead, renewal_secs};
 use crate::model::{Cause, DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
+use crate::moves::fence::{self, APPENDS_CONTINUE};
+use crate::moves::waits::Reason;
 use crate::mutants::mutant;
-use crate::partition::{is_stuck, life, may_be_loading};
 use crate::quorum::Quorum;
-use crate::volume::may_be_removed;
-use crate::waits::Reason;
+use crate::volumes::partition::{is_stuck, life, may_be_loading};
+use crate::volumes::volume::may_be_removed;
 use crate::wire::reply::ApiError;
 use std::time::Duration;
 

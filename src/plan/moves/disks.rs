@@ -3,15 +3,15 @@
 //! Invariant: progress is counted from the partitions' records, never kept.
 
 use super::precedence::is_stalled;
+use crate::cluster::liveness::Liveness;
+use crate::cluster::reports::Reports;
 use crate::ids::PartitionId;
-use crate::liveness::Liveness;
 use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, PartitionKind,
     Task,
 };
 use crate::moves::precedence;
 use crate::mutants::mutant;
-use crate::reports::Reports;
 use crate::state::State;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -16,14 +16,14 @@ use super::UPGRADE_FIRST;
 use super::precedence::Rank;
 use crate::autopilot::{Drains, Refusal};
 use crate::cluster::Cluster;
-use crate::eligibility::{Chooser, NewReplica};
 use crate::go::List;
 use crate::limits;
 use crate::model::{
     DataNode, DataPartition, DecommissionStatus, Ending, MediaType, Move, PartitionKind, PastMove,
 };
+use crate::placement::eligibility::{Chooser, NewReplica};
 use crate::state::State;
-use crate::volume::may_be_removed;
+use crate::volumes::volume::may_be_removed;
 use crate::wire::reply::{ApiError, errors, no_node};
 use std::sync::Arc;
 

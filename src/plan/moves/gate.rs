@@ -18,16 +18,16 @@ use super::movable::{has_old_replica, is_relieved};
 use super::precedence::is_automatic;
 use crate::autopilot::{last_sizes, record_of};
 use crate::cluster::Cluster;
-use crate::copies::{holds_only_right_version, may_hold_only_version};
-use crate::life::Life;
+use crate::cluster::replica_life::Life;
+use crate::integrity::copies::{holds_only_right_version, may_hold_only_version};
+use crate::integrity::origins::{Origins, is_pair_with_copy, was_single};
+use crate::integrity::{backups, overdue};
 use crate::model::{Actor, Autopilot, DataPartition, Duty, Leftover, Move, Phase, Retention, Task};
 use crate::mutants::mutant;
-use crate::origins::{Origins, is_pair_with_copy, was_single};
-use crate::partition::{Partition, leader, life};
 use crate::state::State;
+use crate::volumes::partition::{Partition, leader, life};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
-use crate::{backups, overdue};
 
 /// What a removal rests on.
 #[derive(Clone, Copy)]
@@ -191,7 +191,7 @@ fn check_move(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<()
 
 /// Reads of this replica may fail.
 pub fn is_failing(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool {
-    crate::broken::is_broken(cluster, dp, addr)
+    crate::cluster::broken::is_broken(cluster, dp, addr)
         || super::mark::bad_hosts(cluster.reports, dp).contains(&addr)
 }
 

@@ -2,17 +2,17 @@
 
 use super::fields;
 use super::movable::Stamp;
-use crate::capability::{MOVES, may_copy};
 use crate::cluster::Cluster;
-use crate::data_partition::lost_its_leader;
+use crate::cluster::capability::{MOVES, may_copy};
+use crate::cluster::reports::Reports;
 use crate::ids::NodeSetId;
 use crate::model::{
     Actor, DataPartition, DecommissionStatus, DecommissionType, Move, Origin, PartitionKind, Phase,
     StepTaken, Task,
 };
-use crate::partition::Partition;
 use crate::placement::zone_media;
-use crate::reports::Reports;
+use crate::volumes::data_partition::lost_its_leader;
+use crate::volumes::partition::Partition;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, no_node};
 

@@ -21,14 +21,14 @@ use super::{
     RETRY_LACKING_AFTER, Reached, advance, attempts, finish, source, wait, wait_to_remove,
     wait_until,
 };
-use crate::capability::may_copy;
-use crate::life::Life;
+use crate::cluster::capability::may_copy;
+use crate::cluster::replica_life::Life;
 use crate::model::own::move_details::Proof;
 use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
-use crate::partition::{Partition, life, runs_raft};
+use crate::moves::waits::Reason;
 use crate::quorum::Quorum;
-use crate::volume::may_be_removed;
-use crate::waits::Reason;
+use crate::volumes::partition::{Partition, life, runs_raft};
+use crate::volumes::volume::may_be_removed;
 
 use crate::wire::reply::{ApiError, errors};
 use std::time::Duration;

@@ -19,6 +19,7 @@ pub mod attempts;
 pub mod data;
 pub mod disks;
 pub mod drain;
+pub mod fence;
 pub mod fields;
 pub mod gate;
 pub mod leftover;
@@ -35,6 +36,7 @@ pub mod settling;
 mod stage;
 #[cfg(test)]
 mod tests;
+pub mod waits;
 
 use crate::cluster::Cluster;
 use crate::ids::Term;
@@ -42,7 +44,7 @@ use crate::model::{
     Baseline, DataPartition, Ending, Evidence, InternedList, MetaPartition, Move, PartitionKind,
     Phase,
 };
-use crate::waits::Reason;
+use crate::moves::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use bytes::Bytes;

@@ -5,18 +5,18 @@ use super::{
     Action, AfterAnswer, Answer, Ask, IN_DOUBT_FOR, LATE_MAX, Memory, MoveChange, Reached, finish,
     wait,
 };
-use crate::capability::members;
 use crate::cluster::Cluster;
+use crate::cluster::capability::members;
+use crate::cluster::replica_life::Life;
+use crate::cluster::reports::Replica;
 use crate::ids::Term;
-use crate::life::Life;
 use crate::model::{
     Ending, Evidence, FailedAttempt, Leftover, Move, PartitionKind, Phase, StepTaken, Task,
 };
+use crate::moves::waits::Reason;
 use crate::mutants::mutant;
-use crate::partition::{Partition, has_unheard_hosts, leader, life};
 use crate::quorum::Quorum;
-use crate::reports::Replica;
-use crate::waits::Reason;
+use crate::volumes::partition::{Partition, has_unheard_hosts, leader, life};
 use crate::wire::reply::ApiError;
 use std::time::Duration;
 

@@ -6,17 +6,17 @@
 use super::fields;
 use super::movable::left_at;
 use crate::cluster::Cluster;
+use crate::cluster::replica_life::Life;
 use crate::ids::PartitionId;
-use crate::life::Life;
 use crate::model::{
     Actor, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, Displaced, Duty,
     Move, PartitionKind, Phase, RestoreReplica, Task,
 };
+use crate::moves::waits::Reason;
 use crate::mutants::mutant;
-use crate::partition::life;
 use crate::quorum::Quorum;
 use crate::state::State;
-use crate::waits::Reason;
+use crate::volumes::partition::life;
 
 /// The most urgent one is the highest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -9,19 +9,19 @@ use super::{BACK_WITHIN, LATE_MAX, MoveChange, allowed, attempts, drain, mark};
 use crate::autopilot::{Drains, Refusal};
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
-use crate::local_clients;
 use crate::model::{
     Cause, DataPartition, DecommissionType, Ending, Move, PartitionKind, Phase, Task,
 };
 use crate::mutants::mutant;
-use crate::writes::{Budgets, leaves_half};
+use crate::volumes::local_clients;
+use crate::volumes::writes::{Budgets, leaves_half};
 
-use crate::eligibility::{Chooser, NewReplica, Site};
-use crate::partition::live_hosts;
+use crate::moves::waits::Reason;
+use crate::placement::eligibility::{Chooser, NewReplica, Site};
+use crate::placement::usable::data_node_writable;
 use crate::placement::{self, Random, Selectors, data_target_for};
 use crate::state::State;
-use crate::usable::data_node_writable;
-use crate::waits::Reason;
+use crate::volumes::partition::live_hosts;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, Lack, errors, no_node};
 use std::collections::BTreeMap;

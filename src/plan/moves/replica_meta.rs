@@ -5,10 +5,10 @@
 
 use super::allowed;
 use crate::cluster::Cluster;
-use crate::data_partition::leader;
+use crate::cluster::reports::Reports;
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, DecommissionStatus, PartitionKind};
-use crate::reports::Reports;
+use crate::volumes::data_partition::leader;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -121,8 +121,7 @@ fn wanted(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<(Repair, Duration
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::RestoreReplica;
-    use crate::model::{Move, ReplicaDisk};
+    use crate::model::{Move, ReplicaDisk, RestoreReplica};
     use crate::wire::peer::Peer;
     use crate::wire::report::DataPartitionReport;
     use crate::world::{World, data_addr, data_report};

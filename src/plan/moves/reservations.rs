@@ -4,8 +4,8 @@
 //! exceed the free space, it refuses new data for every partition on that disk. So a replica gets a size that fits.
 
 use super::room::{Incoming, size_of};
-use crate::capability::DISK_STATS;
 use crate::cluster::Cluster;
+use crate::cluster::capability::DISK_STATS;
 use crate::ids::PartitionId;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, Move, Volume};

@@ -1,11 +1,11 @@
 //! Whether a disk has room for a new data replica, beside those on their way to it.
 
 use crate::cluster::Cluster;
-use crate::copies::ended_within;
-use crate::eligibility::{Force, of_disk};
 use crate::ids::PartitionId;
+use crate::integrity::copies::ended_within;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, Move, PartitionKind, Phase};
+use crate::placement::eligibility::{Force, of_disk};
 use crate::wire::reply::{ApiError, Lack};
 use crate::wire::report::DiskStat;
 use std::collections::BTreeMap;

@@ -10,7 +10,7 @@ use crate::model::{
     Actor, DataPartition, Ending, GroupVersion, PartitionStatus, Phase, ReplicaDisk,
     RestoreReplica, Task, Volume, VolumeStatus,
 };
-use crate::partition::Partition;
+use crate::volumes::partition::Partition;
 use crate::wire::peer::Peer;
 use crate::wire::report::DataPartitionReport;
 use crate::world::{World, data_addr, data_report};

@@ -4,14 +4,14 @@ use super::distinct;
 use super::node_selector::{Fit, Node};
 use super::node_set_selector::Set;
 use crate::cluster::Cluster;
+use crate::cluster::liveness::Liveness;
 use crate::ids::{NodeId, NodeSetId};
-use crate::liveness::Liveness;
 
+use crate::cluster::reports::sum;
 use crate::model::{MediaType, PartitionKind, Zone};
-use crate::racks::{Rack, RackLevel};
-use crate::reports::sum;
+use crate::placement::racks::{Rack, RackLevel};
 
-use crate::eligibility::{DRAINING, Facts, Force, NewReplica, Overrides, Site};
+use crate::placement::eligibility::{DRAINING, Facts, Force, NewReplica, Overrides, Site};
 use crate::wire::peer::Peer;
 
 /// The nodes of one kind at one moment.

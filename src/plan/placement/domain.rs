@@ -7,9 +7,9 @@ use super::node_selector::{Fit, Random};
 use super::selectors::Selectors;
 use super::zones::{self, excluded_zones};
 use crate::cluster::Cluster;
+use crate::cluster::reports::sum;
 use crate::ids::NodeSetId;
 use crate::model::{GroupStatus, NodeSetGroup, PartitionKind, Volume, ZoneDomain};
-use crate::reports::sum;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -332,7 +332,7 @@ pub fn upkeep(cluster: &Cluster<'_>) -> Upkeep {
             let nodes = census.zone_nodes(zone);
             let total = sum(nodes.iter().map(|n| n.node.total));
             let counts = |n: &super::census::Counted<'_>| match kind {
-                PartitionKind::Data => n.liveness != crate::liveness::Liveness::Inactive,
+                PartitionKind::Data => n.liveness != crate::cluster::liveness::Liveness::Inactive,
                 PartitionKind::Meta => n.node.fit > Fit::No,
             };
             let used =

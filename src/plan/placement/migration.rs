@@ -3,25 +3,23 @@
 //!
 //! Only a repair may break its volume's zone rule, or the strong rack rule, as a last resort.
 
-use super::ZoneMap;
 use super::census::Census;
-use super::domain;
 use super::node_selector::Random;
 use super::selectors::Selectors;
 use super::zones::{self, Avoid, Wanted};
+use super::{ZoneMap, domain};
 use crate::cluster::Cluster;
-use crate::eligibility::{
-    Chooser, Force, HOST, NODE_SET, NewReplica, Overrides, RACK, ROOM, Rule, Site, ZONE,
-};
 use crate::ids::NodeSetId;
 use crate::model::{DataNode, DataPartition, MetaPartition, Volume};
 use crate::mutants::mutant;
-use crate::partition::Partition;
-use crate::racks::RackLevel;
+use crate::placement::eligibility::{
+    Chooser, Force, HOST, NODE_SET, NewReplica, Overrides, RACK, ROOM, Rule, Site, ZONE,
+};
+use crate::placement::racks::RackLevel;
+use crate::volumes::partition::Partition;
+use crate::volumes::{data_partition, meta_partition};
 use crate::wire::peer::Peer;
-use crate::wire::reply::Lack;
-use crate::wire::reply::{ApiError, errors};
-use crate::{data_partition, meta_partition};
+use crate::wire::reply::{ApiError, Lack, errors};
 
 /// The error of a move that no retry helps.
 pub const NO_SPARE_NODE: &str = "the zones in which the replica belongs have no spare node";

@@ -6,13 +6,21 @@
 //! A new leader first tries the nodes that have reported to it. If they do not suffice, it trusts
 //! the records of the others, so volumes can be created right after a change of leader.
 
+pub mod capacity;
 mod census;
 mod copysets;
 pub mod domain;
+pub mod eligibility;
+pub mod leaders;
+pub mod margin;
 mod migration;
 mod node_selector;
+pub mod node_set;
 mod node_set_selector;
+pub mod racks;
 mod selectors;
+pub mod usable;
+pub mod zone_check;
 mod zone_rule;
 mod zones;
 
@@ -23,8 +31,7 @@ pub use crate::wire::peer::machine;
 pub use census::zone_media;
 pub use migration::{Move, NO_SPARE_NODE, data_target, meta_target};
 pub(crate) use migration::{data_target_for, meta_target_for};
-pub use node_selector::{Fit, NodeSelector, Random};
-pub use node_selector::{Node, NodeMemory, select};
+pub use node_selector::{Fit, Node, NodeMemory, NodeSelector, Random, select};
 pub use node_set_selector::NodeSetSelector;
 pub use selectors::Selectors;
 pub(crate) use zone_rule::distinct;
@@ -33,9 +40,9 @@ pub use zones::Avoid;
 pub(crate) use zones::{excluded_zones, names, zone_exists};
 
 use crate::cluster::Cluster;
-use crate::eligibility::{NewReplica, OF_REPLICAS, Site};
 use crate::model::{MediaType, PartitionKind, Volume};
-use crate::racks::RackLevel;
+use crate::placement::eligibility::{NewReplica, OF_REPLICAS, Site};
+use crate::placement::racks::RackLevel;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use census::Census;

@@ -6,16 +6,16 @@ use super::node_selector::{self, NodeSelector, Random};
 use super::node_set_selector::{self, NodeSetSelector};
 use super::selectors::Selectors;
 use crate::cluster::Cluster;
-use crate::eligibility::{Force, RACK};
 use crate::ids::NodeSetId;
-use crate::model::topology::{DEFAULT_NODE_SELECTOR, DEFAULT_NODE_SET_SELECTOR};
+use crate::model::cubefs::topology::{DEFAULT_NODE_SELECTOR, DEFAULT_NODE_SET_SELECTOR};
 use crate::model::{MediaType, NodeSet, PartitionKind};
 use crate::mutants::mutant;
+use crate::placement::eligibility::{Force, RACK};
 
-use crate::racks::RackLevel;
+use crate::placement::racks::RackLevel;
+use crate::placement::zone_check;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors};
-use crate::zone_check;
 
 /// What a choice must avoid.
 #[derive(Clone, Debug, Default)]

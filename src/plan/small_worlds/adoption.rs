@@ -1,10 +1,10 @@
 //! Adoption after a restore, against what has really happened since the backup.
 
 use super::{hear, partition};
-use crate::adoption::{Orders, Step, plan, plan_with};
 use crate::ids::PartitionId;
 use crate::limits::INODE_MAX;
 use crate::model::{MetaPartition, Move, PartitionKind, Restored, Volume, VolumeUsers};
+use crate::recovery::adoption::{Orders, Step, plan, plan_with};
 use crate::world::choices::{all, for_all};
 use crate::world::{World, meta_addr, meta_heartbeat, meta_report};
 use std::collections::BTreeMap;

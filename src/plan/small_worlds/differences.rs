@@ -1,6 +1,6 @@
 //! Differences between replicas, against the writes and the damage that caused them.
 
-use crate::compare::Suspects;
+use crate::integrity::compare::Suspects;
 use crate::world::choices::for_all;
 
 const ROTTEN: u8 = 99;

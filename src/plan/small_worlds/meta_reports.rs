@@ -1,9 +1,9 @@
 //! What follows from the reports of meta replicas: their leader, new views for clients, and balanced leaders.
 
-use crate::leaders::spread;
-use crate::meta_partition::assess_one;
+use crate::cluster::reports::Change;
 use crate::model::PartitionStatus;
-use crate::reports::Change;
+use crate::placement::leaders::spread;
+use crate::volumes::meta_partition::assess_one;
 use crate::wire::report::MetaPartitionReport;
 use crate::world::choices::for_all;
 use crate::world::{World, meta_addr, meta_heartbeat, meta_report};

@@ -1,14 +1,14 @@
 //! What clients are told before a restart or a move, and when the master may assume that they know it.
 
 use super::{hear, node, partition, racked};
-use crate::copies::known_for_secs;
 use crate::ids::PartitionId;
+use crate::integrity::copies::known_for_secs;
 use crate::model::{DataPartition, Move, PartitionKind, PastMove};
-use crate::steering::Detour;
-use crate::volume::Facts;
+use crate::volumes::steering::Detour;
+use crate::volumes::volume::Facts;
+use crate::volumes::writes::{Budgets, Outlook};
 use crate::world::choices::for_all;
 use crate::world::{World, data_heartbeat, data_report};
-use crate::writes::{Budgets, Outlook};
 use std::time::Duration;
 
 /// Clients refresh their partitions so often, seconds.

@@ -4,8 +4,8 @@ use crate::ids::PartitionId;
 use crate::model::{
     CreateIntent, DataPartition, Leftover, Move, PartitionKind, Restored, Tombstone,
 };
-use crate::strays::Stray;
-use crate::unrecorded::is_unrecorded;
+use crate::recovery::strays::Stray;
+use crate::recovery::unrecorded::is_unrecorded;
 use crate::world::World;
 use crate::world::choices::for_all;
 

@@ -1,10 +1,10 @@
 //! Quorums and failure tolerance, against trying every failure.
 
 use super::{hear, partition, racked};
-use crate::data_partition::check_volume;
-use crate::margin::{Margin, of_volume};
 use crate::model::DataNode;
+use crate::placement::margin::{Margin, of_volume};
 use crate::quorum::Quorum;
+use crate::volumes::data_partition::check_volume;
 use crate::world::choices::{all, for_all};
 
 #[test]

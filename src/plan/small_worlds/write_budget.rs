@@ -7,10 +7,10 @@ use crate::model::{Autopilot, DataPartition, Duty, Ending, Move, ReplicaDisk};
 use crate::moves::MoveChange;
 use crate::moves::queue::{self, Loads};
 use crate::placement::Selectors;
+use crate::volumes::writes::Budgets;
 use crate::wire::report::DataPartitionReport;
 use crate::world::choices::for_all;
 use crate::world::{World, data_report};
-use crate::writes::Budgets;
 use std::collections::BTreeSet;
 
 /// Clients refresh their partitions so often, seconds.
@@ -53,7 +53,7 @@ fn a_second_move_begins_only_beside_a_partition_that_clients_can_use() {
             }
             hear(&mut world, &moving, Some(&next), false);
             if is_spare_late && round >= failover {
-                world.reports.set_silent(crate::reports::Silent {
+                world.reports.set_silent(crate::cluster::reports::Silent {
                     awaited: (3..6).map(node).collect(),
                     is_first_report_due: true,
                     ..Default::default()

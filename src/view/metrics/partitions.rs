@@ -3,11 +3,11 @@
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, DecommissionStatus, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::life::Life;
-use crate::plan::meta_contents::Differences;
+use crate::plan::cluster::replica_life::Life;
+use crate::plan::integrity::meta_contents::Differences;
 use crate::plan::moves::mark::ALL_UNAVAILABLE;
 use crate::plan::moves::replica_meta::has_no_same_peer;
-use crate::plan::{data_partition, meta_partition};
+use crate::plan::volumes::{data_partition, meta_partition};
 use crate::wire::prometheus::Page;
 use std::collections::BTreeMap;
 use std::sync::Arc;

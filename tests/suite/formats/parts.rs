@@ -1,4 +1,4 @@
-//! Two stores of format 3 with extension parts. e13ceffe has led the one in `released/format-3-parts`, and 1.0.0
+//! Two stores of format 3 with all optional parts of records. e13ceffe has led the one in `released/format-3-parts`, and 1.0.0
 //! the one in `released/format-3-1.0.0`. Requests set some parts, and the others were committed through that
 //! release's library.
 

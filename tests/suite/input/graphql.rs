@@ -2,7 +2,7 @@
 
 use super::{VOLUME, posted};
 use crate::bench::Bench;
-use cfs_master::master::users::password_hash;
+use cfs_master::master::access::users::password_hash;
 use regex::{Captures, Regex};
 use serde_json::{Value, json};
 

@@ -10,9 +10,8 @@ mod stored;
 mod sweep;
 mod worker;
 
-use cfs_sim::run::incidents;
-use cfs_sim::run::options::{Options, Profile};
-use cfs_sim::run::seed;
+use cfs_sim::run::setup::options::{Options, Profile};
+use cfs_sim::run::setup::{incidents, seed};
 use clap::{Args, Parser, Subcommand};
 
 /// A run allocates all the time, on one thread. What it holds is counted.

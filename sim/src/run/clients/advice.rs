@@ -114,7 +114,7 @@ fn route(command: &str) -> Result<Option<(String, bool)>, Violation> {
 
 async fn accepts(site: &mut impl Site, target: &str) -> Result<(), Violation> {
     let path = target.split('?').next().unwrap_or_default();
-    let has_dry_run = cfs_master::api::table::find(path).is_some_and(|it| it.has_dry_run);
+    let has_dry_run = cfs_master::api::routing::table::find(path).is_some_and(|it| it.has_dry_run);
     let dry_run = has_dry_run.then(|| format!("{target}&dryRun=true"));
     for target in dry_run.as_deref().into_iter().chain([target]) {
         let reply = site.request(target).await;

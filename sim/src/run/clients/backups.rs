@@ -2,9 +2,9 @@
 
 use crate::checks::{Violation, backups};
 use crate::http;
-use crate::run::cluster::{Cluster, master_addr};
-use crate::run::crash_point::STATE_DIR;
-use crate::run::watch::Watch;
+use crate::run::faults::crash_point::STATE_DIR;
+use crate::run::observers::watch::Watch;
+use crate::run::setup::cluster::{Cluster, master_addr};
 use ::http::Method;
 use cfs_master::env::Env;
 use cfs_master::state::Backup;

@@ -1,8 +1,8 @@
 //! A client: carries out its steps of the workload, one at a time, and records the answers.
 
-use crate::run::caller::Caller;
-use crate::run::history::{Event, Op};
-use crate::run::workload::Step;
+use crate::run::clients::caller::Caller;
+use crate::run::clients::history::{Event, Op};
+use crate::run::setup::workload::Step;
 use crate::world::trace::What;
 use crate::world::{HostId, World};
 use std::time::Duration;

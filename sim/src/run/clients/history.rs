@@ -1,10 +1,10 @@
 //! The operations of all clients, and their answers.
 
 use crate::nodes::Kind;
-use crate::run::chores::Chore;
-use crate::run::churn::Churn;
-use crate::run::incidents::{Incident, Job};
-use crate::run::routes::Request;
+use crate::run::clients::routes::Request;
+use crate::run::setup::chores::Chore;
+use crate::run::setup::churn::Churn;
+use crate::run::setup::incidents::{Incident, Job};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;

@@ -1,13 +1,12 @@
 //! Hostile and faulty clients: garbage, held connections, meaningless requests.
 
-use crate::checks::Violation;
-use crate::checks::envelope;
+use crate::checks::{Violation, envelope};
 use crate::http;
-use crate::run::caller::{Caller, History};
-use crate::run::cluster::master_addr;
-use crate::run::crash_point::{HTTP_PORT, RAFT_PORT};
-use crate::run::fault::Hostile;
-use crate::run::history::{Event, Op, Outcome};
+use crate::run::clients::caller::{Caller, History};
+use crate::run::clients::history::{Event, Op, Outcome};
+use crate::run::faults::crash_point::{HTTP_PORT, RAFT_PORT};
+use crate::run::faults::fault::Hostile;
+use crate::run::setup::cluster::master_addr;
 use crate::world::World;
 use crate::world::entropy::Stream as Random;
 use ::http::Method;

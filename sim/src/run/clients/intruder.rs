@@ -2,13 +2,13 @@
 
 use crate::checks::intrusion;
 use crate::http::{self, query};
-use crate::run::cluster::{Cluster, master_addr};
-use crate::run::routes;
-use crate::run::watch::Watch;
+use crate::run::clients::routes;
+use crate::run::observers::watch::Watch;
+use crate::run::setup::cluster::{Cluster, master_addr};
 use crate::world::entropy::Stream;
 use ::http::Method;
-use cfs_master::api::route::{Effect, Role, Route, Served};
-use cfs_master::api::table::find;
+use cfs_master::api::routing::route::{Effect, Role, Route, Served};
+use cfs_master::api::routing::table::find;
 use cfs_master::env::Env;
 use cfs_master::model::Mode;
 use cfs_master::state::State;

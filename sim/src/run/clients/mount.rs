@@ -3,11 +3,10 @@
 use super::open_file::OpenFile;
 use super::selector::{Partition, Selector};
 use crate::checks::Violation;
-use crate::http;
 use crate::nodes::Fleet;
-use crate::run::cluster::{Cluster, master_addr};
-use crate::tally;
+use crate::run::setup::cluster::{Cluster, master_addr};
 use crate::world::entropy::Stream;
+use crate::{http, tally};
 use ::http::{Method, StatusCode};
 use bytes::Bytes;
 use cfs_master::env::Env;

@@ -2,8 +2,8 @@
 
 use crate::http::query;
 use crate::nodes::Kind;
-use crate::run::history::{Op, Way};
-use cfs_master::plan::fence;
+use crate::run::clients::history::{Op, Way};
+use cfs_master::plan::moves::fence;
 use serde_json::Value;
 use std::collections::BTreeSet;
 

@@ -2,7 +2,7 @@
 //! trusted, and adds it again.
 
 use crate::http;
-use crate::run::cluster::{Cluster, master_addr};
+use crate::run::setup::cluster::{Cluster, master_addr};
 use crate::world::disk::Image;
 use crate::world::trace::What;
 use crate::world::{Crash, HostId};

@@ -5,12 +5,12 @@
 use crate::checks::patience;
 use crate::checks::settings::Setting;
 use crate::http::{self, Answer, CallError};
-use crate::run::caller::ANSWER_WITHIN;
-use crate::run::cluster::{Cluster, master_addr};
-use crate::run::history::{Op, Outcome};
-use crate::run::options::Options;
-use crate::run::request::{self, AUTH_KEY};
-use crate::run::watch::Watch;
+use crate::run::clients::caller::ANSWER_WITHIN;
+use crate::run::clients::history::{Op, Outcome};
+use crate::run::clients::request::{self, AUTH_KEY};
+use crate::run::observers::watch::Watch;
+use crate::run::setup::cluster::{Cluster, master_addr};
+use crate::run::setup::options::Options;
 use crate::world::HostId;
 use crate::world::entropy::Stream;
 use crate::world::trace::What;

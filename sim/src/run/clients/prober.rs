@@ -2,7 +2,7 @@
 //! answered.
 
 use crate::http;
-use crate::run::cluster::{Cluster, master_addr};
+use crate::run::setup::cluster::{Cluster, master_addr};
 use ::http::{Method, StatusCode};
 use bytes::Bytes;
 use cfs_master::env::Env;

@@ -1,10 +1,9 @@
 //! An operation as a request, and what a client knows after the answer. Pure.
 
-use crate::checks::envelope;
-use crate::checks::model;
+use crate::checks::{envelope, model};
 use crate::http::{self, Answer, CallError};
 use crate::nodes::LIMITED_VOLUME;
-use crate::run::history::{NO_CODE, Op, Outcome, Seen};
+use crate::run::clients::history::{NO_CODE, Op, Outcome, Seen};
 use ::http::{Method, StatusCode};
 use bytes::Bytes;
 use serde_json::{Value, json};

@@ -4,14 +4,14 @@
 
 use crate::http::query;
 use crate::nodes::Kind;
-use crate::run::graphql;
-use crate::run::moving::one_of;
-use crate::run::request::{AUTH_KEY, OWNER};
+use crate::run::clients::graphql;
+use crate::run::clients::moving::one_of;
+use crate::run::clients::request::{AUTH_KEY, OWNER};
 use crate::world::entropy::Stream;
 use ::http::Method;
 use bytes::Bytes;
-use cfs_master::api::route::{Effect, Input, Route, Type};
-use cfs_master::api::table::{find, routes};
+use cfs_master::api::routing::route::{Effect, Input, Route, Type};
+use cfs_master::api::routing::table::{find, routes};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

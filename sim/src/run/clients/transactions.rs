@@ -5,10 +5,10 @@
 
 use crate::checks::Violation;
 use crate::checks::ledger::{Access, Ledger, Outcome};
-use crate::run::cluster::Cluster;
-use crate::run::history::Op;
-use crate::run::request::is_in_doubt;
-use crate::run::workload::Step;
+use crate::run::clients::history::Op;
+use crate::run::clients::request::is_in_doubt;
+use crate::run::setup::cluster::Cluster;
+use crate::run::setup::workload::Step;
 use crate::world::entropy::Stream;
 use crate::world::trace::What;
 use cfs_master::limits::PROPOSAL_DEADLINE;

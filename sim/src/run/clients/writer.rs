@@ -7,7 +7,7 @@ use crate::nodes::{Fleet, Kind, NodeView, Write};
 use crate::world::entropy::Stream;
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Actor, Move, PartitionKey, PartitionKind, Phase, Task};
-use cfs_master::plan::fence;
+use cfs_master::plan::moves::fence;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -4,7 +4,7 @@ use super::{Run, SEC};
 use crate::checks::copies::is_declared_verified;
 use crate::checks::diff::changes;
 use crate::nodes::Write;
-use crate::run::incidents::{Blow, Stage, TARGET, Victims};
+use crate::run::setup::incidents::{Blow, Stage, TARGET, Victims};
 use crate::tally;
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Move, Phase};

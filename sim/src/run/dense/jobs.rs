@@ -4,7 +4,7 @@ use super::rig::OWNER;
 use super::{Judged, Run};
 use crate::checks::Violation;
 use crate::nodes::Write;
-use crate::run::incidents::{Incident, Job, Stage};
+use crate::run::setup::incidents::{Incident, Job, Stage};
 use cfs_master::api::auth_key;
 use cfs_master::model::{Ending, Move, PartitionKind, Phase};
 use std::time::Duration;

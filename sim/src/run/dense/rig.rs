@@ -3,7 +3,7 @@
 use super::SEC;
 use crate::checks::diff::{changes, written};
 use crate::nodes::{Call, Fleet, FleetOptions, Lost, Part, Shape};
-use crate::run::options::Options;
+use crate::run::setup::options::Options;
 use crate::world::clock::ClockOf;
 use crate::world::entropy::Stream;
 use crate::world::trace::What;

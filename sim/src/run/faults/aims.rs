@@ -1,7 +1,7 @@
 //! Faults wait only for marks that their run can reach.
 
-use crate::run::fault::Fault;
-use crate::run::options::{Disaster, Options, Profile};
+use crate::run::faults::fault::Fault;
+use crate::run::setup::options::{Disaster, Options, Profile};
 use crate::world::entropy::Stream;
 use cfs_master::marks::Branch;
 

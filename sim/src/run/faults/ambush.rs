@@ -1,6 +1,6 @@
 //! Failovers at marks, for runs that have no schedule of faults.
 
-use crate::run::cluster::Cluster;
+use crate::run::setup::cluster::Cluster;
 use crate::tally;
 use cfs_master::marks;
 use std::collections::BTreeSet;

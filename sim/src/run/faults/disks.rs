@@ -1,9 +1,9 @@
 //! Disks of masters that are lost, exchanged or damaged. Each master starts again afterwards.
 
-use crate::run::cluster::Cluster;
-use crate::run::crash_point::{LOG_DIR, STATE_DIR};
-use crate::run::fault;
-use crate::run::operator::{Distrusted, Operator};
+use crate::run::clients::operator::{Distrusted, Operator};
+use crate::run::faults::crash_point::{LOG_DIR, STATE_DIR};
+use crate::run::faults::fault;
+use crate::run::setup::cluster::Cluster;
 use crate::world::Crash;
 use crate::world::disk::{Contents, Image};
 use crate::world::trace::What;

@@ -1,8 +1,8 @@
 //! Draws faults: their kind, host and duration.
 
 use crate::nodes::Mishap;
-use crate::run::crash_point::{self, CrashPoint};
-use crate::run::fault::{Aim, Disk, Fault, Hostile, Planned, Reach, Target, WrongReport};
+use crate::run::faults::crash_point::{self, CrashPoint};
+use crate::run::faults::fault::{Aim, Disk, Fault, Hostile, Planned, Reach, Target, WrongReport};
 use crate::world::entropy::Stream;
 use cfs_master::limits;
 use cfs_master::marks::Branch;
@@ -87,7 +87,7 @@ const TIMEOUTS: [Duration; 12] = [
 /// A duration within a fifth of one of these, below `most`. `None`: all are longer.
 pub fn around_a_timeout(stream: &mut Stream, most: Duration) -> Option<Duration> {
     let fitting: Vec<_> = TIMEOUTS.into_iter().filter(|it| *it * 6 / 5 < most).collect();
-    let timeout = *crate::run::moving::one_of(&fitting, stream.next_u64())?;
+    let timeout = *crate::run::clients::moving::one_of(&fitting, stream.next_u64())?;
     Some(stream.millis(timeout * 4 / 5, timeout * 6 / 5))
 }
 

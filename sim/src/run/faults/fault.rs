@@ -25,7 +25,7 @@
 //! | FR1 small limits | options of the run, not faults: see `Options::is_small` and below |
 
 use crate::nodes::Mishap;
-use crate::run::crash_point::CrashPoint;
+use crate::run::faults::crash_point::CrashPoint;
 use cfs_master::marks::Branch;
 use cfs_master::model::{Phase, Task};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! The middle of [`Fault::Handover`](super::fault::Fault::Handover): each step follows as soon as the last
 //! one has taken effect, so the held messages arrive before their timeouts.
 
-use crate::run::cluster::Cluster;
+use crate::run::setup::cluster::Cluster;
 use std::time::Duration;
 
 const LOOK_EVERY: Duration = Duration::from_millis(5);

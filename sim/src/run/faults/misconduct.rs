@@ -1,8 +1,8 @@
 //! What storage nodes do wrong: false reports, damage, and mishaps with the requests of moves.
 
 use crate::nodes::{Fleet, Harm, Kind, Mishap};
-use crate::run::cluster::Cluster;
-use crate::run::fault;
+use crate::run::faults::fault;
+use crate::run::setup::cluster::Cluster;
 use crate::world::entropy::mix;
 use cfs_master::model::{PartitionKind, Phase};
 use cfs_master::wire::opcode::Opcode;

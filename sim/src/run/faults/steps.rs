@@ -1,6 +1,6 @@
 //! Faults that wait for a master's next step of a kind, and how often each step was passed.
 
-use crate::run::crash_point::CrashPoint;
+use crate::run::faults::crash_point::CrashPoint;
 use crate::world::HostId;
 use crate::world::probe::Verdict;
 use cfs_master::model::{Phase, Task};

@@ -1,6 +1,6 @@
 //! When each fault of a schedule begins and ends: by the clock, or when a master reaches a mark.
 
-use crate::run::fault::{Fault, Planned};
+use crate::run::faults::fault::{Fault, Planned};
 use crate::tally;
 use crate::world::{HostId, World, running_host};
 use cfs_master::marks::{self, Branch};
@@ -129,7 +129,7 @@ pub fn near_a_move(fault: Fault, state: &State, nodes: &[String], number: usize)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::fault::{Aim, Target};
+    use crate::run::faults::fault::{Aim, Target};
 
     #[test]
     fn a_fault_begins_at_its_mark_or_when_its_wait_is_over() {

@@ -1,8 +1,8 @@
 //! Counts which classes of faults overlapped in a run, since one fault may only show together with
 //! another.
 
-use crate::run::fault::CLASSES;
-use crate::run::options::Options;
+use crate::run::faults::fault::CLASSES;
+use crate::run::setup::options::Options;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

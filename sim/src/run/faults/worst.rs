@@ -2,11 +2,11 @@
 //! lost permanently. By chance they hardly ever meet.
 
 use crate::nodes::{Kind, Mishap};
-use crate::run::fault::{Fault, Loss, Planned};
-use crate::run::history::{Op, Way};
-use crate::run::options::{Options, QUIET_START};
-use crate::run::routes::named;
-use crate::run::workload::Step;
+use crate::run::clients::history::{Op, Way};
+use crate::run::clients::routes::named;
+use crate::run::faults::fault::{Fault, Loss, Planned};
+use crate::run::setup::options::{Options, QUIET_START};
+use crate::run::setup::workload::Step;
 use crate::world::entropy::Stream;
 use cfs_master::wire::opcode::Opcode;
 use std::time::Duration;

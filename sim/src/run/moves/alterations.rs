@@ -2,7 +2,7 @@
 //! wrong target the tempting one, or the only one.
 
 use super::{Scene, founding};
-use crate::run::moving::one_of;
+use crate::run::clients::moving::one_of;
 use crate::world::entropy::Stream;
 use cfs_master::model::{
     Autopilot, ClusterValue, DataNode, Duty, DutyMode, Hold, MetaNode, QuietKind, Silence, Volume,

@@ -2,9 +2,9 @@
 
 use super::{Scene, alterations, creation};
 use crate::nodes::{Fleet, Kind};
-use crate::run::options::Options;
-use crate::run::parts::VOLUMES;
-use crate::run::request::{OWNER, data_replicas};
+use crate::run::clients::request::{OWNER, data_replicas};
+use crate::run::setup::options::Options;
+use crate::run::setup::parts::VOLUMES;
 use crate::world::entropy::Stream;
 use cfs_master::ids::{NodeId, NodeSetId, VolumeId};
 use cfs_master::limits::{DATA_PARTITION_SIZE_DEFAULT, GIB, GROUP_VERSION, INODE_MAX};

@@ -9,12 +9,14 @@ use cfs_master::master::moves::changes::{make_unless_overtaken, peers};
 use cfs_master::master::moves::decisions::Job;
 use cfs_master::master::moves::replica_meta::{forgotten_members, unwanted_member};
 use cfs_master::master::moves::{LeftoverKey, members};
-use cfs_master::master::reported;
+use cfs_master::master::nodes::reported;
 use cfs_master::model::{Move, PartitionKey, PartitionKind};
 use cfs_master::plan::autopilot::{ROUND_INTERVAL, Senses};
+use cfs_master::plan::cluster::reports::{
+    Change, Repeats, apply_data_heartbeat, apply_meta_heartbeat,
+};
 use cfs_master::plan::moves::leftover::Step;
 use cfs_master::plan::moves::{Action, AfterAnswer, MoveChange};
-use cfs_master::plan::reports::{Change, Repeats, apply_data_heartbeat, apply_meta_heartbeat};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::BTreeSet;
 use std::time::Duration;

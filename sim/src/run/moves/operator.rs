@@ -2,9 +2,9 @@
 
 use super::Scene;
 use crate::nodes::Kind;
-use crate::run::history::{Op, Way};
-use crate::run::moving::one_of;
-use crate::run::workload::Step;
+use crate::run::clients::history::{Op, Way};
+use crate::run::clients::moving::one_of;
+use crate::run::setup::workload::Step;
 use cfs_master::master::moves::{Deletion, MetaMove};
 use cfs_master::model::{DecommissionType, PartitionKey, PartitionKind};
 use cfs_master::plan::moves::mark::DecommissionRequest;

@@ -3,8 +3,8 @@
 
 use crate::checks::log::{Entry, LogView, Logs};
 use crate::checks::promises::Promise;
-use crate::run::cluster::Cluster;
-use crate::run::crash_point::LOG_DIR;
+use crate::run::faults::crash_point::LOG_DIR;
+use crate::run::setup::cluster::Cluster;
 use crate::world::disk::{Contents, Disk};
 use crate::world::trace::hash_bytes;
 use std::collections::BTreeMap;

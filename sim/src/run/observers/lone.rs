@@ -1,7 +1,7 @@
 //! L1 in the midst of a run: while a single master has a fault, the others have a leader.
 
 use crate::checks::Violation;
-use crate::run::fault::Fault;
+use crate::run::faults::fault::Fault;
 use std::time::Duration;
 
 /// From the fault's begin, or from the moment in which the last leader was seen.
@@ -61,7 +61,7 @@ impl Lone {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::fault::Target;
+    use crate::run::faults::fault::Target;
 
     #[test]
     fn others_without_a_leader_are_seen() {

@@ -19,7 +19,7 @@ use cfs_master::master::live::Live;
 use cfs_master::model::{Actor, Duty, Move, PartitionKind, Phase};
 use cfs_master::plan::autopilot::record_of;
 use cfs_master::plan::cluster::Moment;
-use cfs_master::plan::rules::Rules;
+use cfs_master::plan::cluster::settings::Rules;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,17 +1,16 @@
 //! Checks that see every step: what masters write to their state stores, and what they send to
 //! storage nodes.
 
-use crate::checks::Violation;
 use crate::checks::audit::{Audit, Exchange};
-use crate::checks::deletions;
 use crate::checks::deletions::is_finally_deleted;
 use crate::checks::durable::Writes;
 use crate::checks::records::{self, Records, Shown};
 use crate::checks::tasks::{self, Tasks};
+use crate::checks::{Violation, deletions};
 use crate::nodes::{Deletion, Kind};
-use crate::run::caller::Success;
-use crate::run::cluster::Cluster;
-use crate::run::crash_point::{STATE_DIR, Step};
+use crate::run::clients::caller::Success;
+use crate::run::faults::crash_point::{STATE_DIR, Step};
+use crate::run::setup::cluster::Cluster;
 use crate::world::HostId;
 use crate::world::memory::Seen as Held;
 use crate::world::probe::Seen;

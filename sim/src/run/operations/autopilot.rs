@@ -5,7 +5,7 @@ use super::{Judged, VOLUME};
 use crate::nodes::{Kind, Mishap};
 use cfs_master::limits::GIB;
 use cfs_master::model::{Counter, Duty, PartitionKind};
-use cfs_master::plan::fence::APPENDS_CONTINUE;
+use cfs_master::plan::moves::fence::APPENDS_CONTINUE;
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::release::Release;
 use serde_json::Value;

@@ -8,7 +8,7 @@ use super::desk::{Desk, REPORTED_WITHIN};
 use crate::checks::waits::Work;
 use crate::checks::{Violation, copies};
 use crate::nodes::{Kind, Write};
-use crate::run::churn::{Act, Churn};
+use crate::run::setup::churn::{Act, Churn};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{
     DataPartition, DecommissionStatus, Ending, Move, PartitionKey, PartitionKind, Phase,

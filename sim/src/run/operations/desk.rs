@@ -1,26 +1,23 @@
 //! What the operator works with: requests, waiting and verdicts. Times are seconds.
 
 use super::Judged;
-use crate::checks::Violation;
 use crate::checks::incidents::Past;
 use crate::checks::waits::Work;
-use crate::checks::{namespace, progress};
-use crate::http;
+use crate::checks::{Violation, namespace, progress};
 use crate::nodes::{Fleet, Kind};
-use crate::run::ambush::Ambush;
-use crate::run::cluster::{Cluster, client_ip, master_addr};
-use crate::run::crash_point::Step;
-use crate::run::holdings::Agreement;
-use crate::run::observe::Observer;
-use crate::run::options::Options;
-use crate::run::request::{AUTH_KEY, OWNER};
-use crate::run::writer::Writer;
-use crate::tally;
-use crate::world::HostId;
+use crate::run::clients::request::{AUTH_KEY, OWNER};
+use crate::run::clients::writer::Writer;
+use crate::run::faults::ambush::Ambush;
+use crate::run::faults::crash_point::Step;
+use crate::run::observers::holdings::Agreement;
+use crate::run::observers::observe::Observer;
+use crate::run::setup::cluster::{Cluster, client_ip, master_addr};
+use crate::run::setup::options::Options;
 use crate::world::entropy::Stream;
 use crate::world::probe::Verdict;
 use crate::world::trace::What;
-use crate::world::{Crash, World};
+use crate::world::{Crash, HostId, World};
+use crate::{http, tally};
 use ::http::Method;
 use cfs_master::env::Env;
 use cfs_master::state::State;
@@ -76,7 +73,7 @@ impl Desk {
         cluster.fleet().vary();
         observer.begin(&cluster);
         let watch = observer.watch().clone();
-        crate::run::user::start(&cluster, options, move |it| watch.judge(Err(it)));
+        crate::run::clients::user::start(&cluster, options, move |it| watch.judge(Err(it)));
         Self {
             options: options.clone(),
             env: world.enter(world.add_host("operator", client_ip(0))).await,

@@ -4,7 +4,7 @@
 use super::Judged;
 use super::desk::{CAPACITY, CHECKED_WITHIN, Desk};
 use crate::nodes::Kind;
-use crate::run::request::AUTH_KEY;
+use crate::run::clients::request::AUTH_KEY;
 use cfs_master::limits::GIB;
 use serde_json::{Value, json};
 

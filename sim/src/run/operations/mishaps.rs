@@ -4,7 +4,7 @@ use super::Judged;
 use super::desk::{CHECKED_WITHIN, Desk, REPORTED_WITHIN};
 use crate::nodes::{Fleet, Kind};
 use crate::run::Cluster;
-use crate::run::advice::{self, Site};
+use crate::run::clients::advice::{self, Site};
 use cfs_master::state::State;
 use serde_json::Value;
 use std::time::Duration;

@@ -3,7 +3,7 @@
 use super::Judged;
 use super::desk::{CHECKED_WITHIN, Desk, REPORTED_WITHIN};
 use crate::nodes::{Damage, Kind};
-use crate::run::writer::Writer;
+use crate::run::clients::writer::Writer;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

@@ -4,7 +4,7 @@ use super::desk::{CHECKED_WITHIN, Desk};
 use super::{Judged, VOLUME};
 use crate::checks::{Violation, at_rest};
 use crate::nodes::{Kind, NodeView};
-use crate::run::diagnosis;
+use crate::run::observers::diagnosis;
 use cfs_master::model::Duty;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,8 +3,8 @@
 use super::churn::Churn;
 use super::options::{Disaster, Options, Profile};
 use super::variants;
-use crate::run::history::Op;
-use crate::run::workload::Step;
+use crate::run::clients::history::Op;
+use crate::run::setup::workload::Step;
 use crate::world::entropy::Stream;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

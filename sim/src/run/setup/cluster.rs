@@ -1,21 +1,17 @@
 //! The cluster of a run: masters, storage nodes and clients, each on a host of its own.
 //! The hosts of one machine share an IP address.
 
-use super::addresses;
 use super::conditions::Condition;
 use super::installed::Installed;
-use super::machines;
-use super::releases;
 use super::verifiers::{self, Mood};
+use super::{addresses, machines, releases};
 use crate::checks::Sample;
-use crate::nodes::Lost;
-use crate::nodes::{Fleet, FleetOptions, Helper, Shape};
-use crate::run::crash_point::{LOG_DIR, STATE_DIR};
-use crate::run::fault::Loss;
-use crate::run::moving::one_of;
-use crate::run::options::{Options, Profile};
-use crate::run::released;
-use crate::run::start;
+use crate::nodes::{Fleet, FleetOptions, Helper, Lost, Shape};
+use crate::run::clients::moving::one_of;
+use crate::run::faults::crash_point::{LOG_DIR, STATE_DIR};
+use crate::run::faults::fault::Loss;
+use crate::run::setup::options::{Options, Profile};
+use crate::run::setup::{released, start};
 use crate::world::trace::What;
 use crate::world::{Crash, HostId, World};
 use cfs_master::ids::MasterId;

@@ -2,7 +2,7 @@
 
 use super::options::{Disaster, Options, Profile, QUIET_START, WRITES_AT_WORST};
 use crate::nodes::MOUNTS;
-use crate::run::fault::{Fault, Planned};
+use crate::run::faults::fault::{Fault, Planned};
 use crate::world::entropy::Stream;
 use cfs_master::limits::GROUP_VERSION;
 use cfs_master::model::GroupVersion;

@@ -6,7 +6,7 @@
 use super::options::{Options, Profile};
 use super::workload::Step;
 use crate::nodes::{Harm, Lost};
-use crate::run::history::Op;
+use crate::run::clients::history::Op;
 use crate::world::entropy::Stream;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;

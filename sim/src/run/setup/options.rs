@@ -1,13 +1,11 @@
 //! Everything that a seed decides, drawn before the first event. Each part has a stream of its own:
 //! taking one fault out of the schedule leaves cluster and workload as they were.
 
-use crate::run::conditions::{self, Condition};
-use crate::run::draw;
-use crate::run::fault::{Fault, Loss, Planned, Target};
-use crate::run::keys;
-use crate::run::workload::{self, Step};
-use crate::run::worst;
-use crate::run::{chores, parts, swarm, variants};
+use crate::run::faults::fault::{Fault, Loss, Planned, Target};
+use crate::run::faults::{draw, worst};
+use crate::run::setup::conditions::{self, Condition};
+use crate::run::setup::workload::{self, Step};
+use crate::run::setup::{chores, keys, parts, swarm, variants};
 use crate::world::entropy::Stream;
 use cfs_master::limits::NAMES;
 use serde::{Deserialize, Serialize};
@@ -157,7 +155,7 @@ const LONG_STRETCH: u32 = 8;
 impl Options {
     /// What the seed says.
     pub fn draw(seed: u64, profile: Profile) -> Self {
-        crate::run::aims::correct(Self {
+        crate::run::faults::aims::correct(Self {
             mounts: true,
             ..conditions::add(Self::of_kind(seed, profile))
         })

@@ -2,11 +2,11 @@
 
 use super::options::{BUFFER_BYTES, Options, Profile, small_limits};
 use crate::nodes::{Kind, Mishap};
-use crate::run::draw::{self, CHANGES};
-use crate::run::fault::{Fault, Loss, Planned, Reach, Target};
-use crate::run::history::{Op, Way};
-use crate::run::swarm;
-use crate::run::workload::Step;
+use crate::run::clients::history::{Op, Way};
+use crate::run::faults::draw::{self, CHANGES};
+use crate::run::faults::fault::{Fault, Loss, Planned, Reach, Target};
+use crate::run::setup::swarm;
+use crate::run::setup::workload::Step;
 use crate::world::entropy::Stream;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! A master of the last release (commit f7df2e5), as its disk and the other masters see it: today's
 //! code behind seams that take out what that release did not store or send.
 
-use crate::run::crash_point::RAFT_PORT;
+use crate::run::faults::crash_point::RAFT_PORT;
 use cfs_master::env::storage::Pair;
 use cfs_master::env::{
     Batch, BoxFuture, Durability, Env, Io, Listener, Mono, Network, Op, Storage, Store, StoreError,

@@ -11,9 +11,9 @@
 //! op 14.020 0 2 {"create":{"volume":"vol-0-1"}}                  when, client, master by position, what
 //! ```
 
-use crate::run::fault::{Aim, Planned};
-use crate::run::options::{Options, Profile};
-use crate::run::workload::Step;
+use crate::run::faults::fault::{Aim, Planned};
+use crate::run::setup::options::{Options, Profile};
+use crate::run::setup::workload::Step;
 use cfs_master::limits::NAMES;
 use std::fmt::Write as _;
 use std::str::FromStr;

@@ -1,6 +1,6 @@
 //! Seeds: from the command line, for a revision of the code, and the profile of each.
 
-use crate::run::options::Profile;
+use crate::run::setup::options::Profile;
 use crate::world::entropy::Stream;
 use crate::world::trace::hash_bytes;
 

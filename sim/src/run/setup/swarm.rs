@@ -1,12 +1,12 @@
 //! Swarms: a few kinds of faults in dense bursts, and a few routes at a high rate. What is rare among all
 //! kinds happens again and again here. Between two bursts the masters must recover.
 
-use crate::run::draw;
-use crate::run::fault::{Fault, Planned};
-use crate::run::history::Op;
-use crate::run::options::{Options, QUIET_START};
-use crate::run::routes;
-use crate::run::workload::Step;
+use crate::run::clients::history::Op;
+use crate::run::clients::routes;
+use crate::run::faults::draw;
+use crate::run::faults::fault::{Fault, Planned};
+use crate::run::setup::options::{Options, QUIET_START};
+use crate::run::setup::workload::Step;
 use crate::world::entropy::Stream;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -107,7 +107,7 @@ pub fn faults(stream: &mut Stream, any: Draw<'_>, bursts: &[Range<Duration>]) ->
 
 #[cfg(test)]
 mod tests {
-    use crate::run::options::{Options, Profile};
+    use crate::run::setup::options::{Options, Profile};
     use std::collections::BTreeSet;
 
     #[test]

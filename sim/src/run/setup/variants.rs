@@ -2,12 +2,14 @@
 //! unkind.
 
 use crate::nodes::Mishap;
-use crate::run::draw::{self, CHANGES};
-use crate::run::fault::{Fault, Planned, Target};
-use crate::run::history::Op;
-use crate::run::options::{BUFFER_BYTES, Disaster, Options, Profile, QUIET_START, WRITES_AT_WORST};
-use crate::run::routes;
-use crate::run::workload::{self, Step};
+use crate::run::clients::history::Op;
+use crate::run::clients::routes;
+use crate::run::faults::draw::{self, CHANGES};
+use crate::run::faults::fault::{Fault, Planned, Target};
+use crate::run::setup::options::{
+    BUFFER_BYTES, Disaster, Options, Profile, QUIET_START, WRITES_AT_WORST,
+};
+use crate::run::setup::workload::{self, Step};
 use crate::world::entropy::Stream;
 use serde_json::json;
 use std::time::Duration;

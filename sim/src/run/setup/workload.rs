@@ -2,9 +2,9 @@
 //! on outcomes, so that removing one operation leaves all others as they were.
 
 use crate::nodes::Kind;
-use crate::run::fault::{Fault, Planned};
-use crate::run::history::{Op, Way};
-use crate::run::{request, routes};
+use crate::run::clients::history::{Op, Way};
+use crate::run::clients::{request, routes};
+use crate::run::faults::fault::{Fault, Planned};
 use crate::world::entropy::Stream;
 use cfs_master::model::{Phase, Task};
 use std::time::Duration;

@@ -2,16 +2,16 @@
 //! One of the two auth nodes is down.
 
 use base64::prelude::{BASE64_STANDARD as BASE64, Engine};
-use cfs_master::api::auth::message;
-use cfs_master::api::table::routes;
+use cfs_master::api::access::auth::message;
+use cfs_master::api::routing::table::routes;
 use cfs_master::env::Env;
 use cfs_master::env::tls::{self, Accepts, Files, Places};
 use cfs_master::wire::reply::code::INVALID_CLIENT_ID_KEY;
 use cfs_sim::http::{HyperIo, query};
 use cfs_sim::nodes::Kind;
-use cfs_sim::run::certificates::Authority;
 use cfs_sim::run::operations::Judged;
 use cfs_sim::run::operations::desk::{Desk, creation};
+use cfs_sim::run::setup::certificates::Authority;
 use http_body_util::BodyExt;
 use hyper::{Request, Response, body::Incoming, server::conn::http1, service::service_fn};
 use serde_json::{Value, json};

@@ -8,7 +8,7 @@ use cfs_master::wire::opcode::Opcode;
 use cfs_sim::checks::copies;
 use cfs_sim::nodes::{Kind, Write};
 use cfs_sim::run::Cluster;
-use cfs_sim::run::options::Options;
+use cfs_sim::run::setup::options::Options;
 use cfs_sim::world::{self, Crash};
 use serde_json::{Map, Value};
 use std::future::Future;

@@ -6,10 +6,10 @@
 pub mod message;
 mod ticket;
 
-use crate::api::body;
-use crate::api::client::Client;
-use crate::api::params::Params;
-use crate::api::route::Ticket as Needed;
+use crate::api::connection::body;
+use crate::api::connection::client::Client;
+use crate::api::routing::params::Params;
+use crate::api::routing::route::Ticket as Needed;
 use crate::env::{Env, Purpose};
 use crate::go;
 use crate::go::json::Object;
@@ -287,7 +287,7 @@ fn admitted(
         .map_err(|e| invalid(format!("parseVerifier failed: {e}")))?;
     let resource = match request.r#type {
         GET_VOLUME => "master:getvol",
-        other => crate::api::table::resource_of(other).ok_or_else(|| {
+        other => crate::api::routing::table::resource_of(other).ok_or_else(|| {
             invalid(format!(
                 "CheckAPIAccessCaps failed: MsgType2ResourceMap key not found [{other}]"
             ))

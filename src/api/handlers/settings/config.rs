@@ -1,12 +1,11 @@
 //! `/admin/setConfig` and `/admin/getConfig`.
 
-use crate::api::params::{Params, Value};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::go;
-use crate::master;
+use crate::api::routing::params::{Params, Value};
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
 use crate::model::ClusterValue;
 use crate::wire::reply::{ApiError, quoted};
+use crate::{go, master};
 use std::collections::BTreeMap;
 
 /// A parameter of `/admin/setConfig`: sets the field to it if it is there, and shows the field.

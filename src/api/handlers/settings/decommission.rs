@@ -1,8 +1,8 @@
 //! Settings that limit and trigger decommissions.
 
 use super::{not_worked, set};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
 use crate::go;
 use crate::model::ClusterValue;
 use crate::wire::reply::ApiError;

@@ -2,14 +2,13 @@
 
 use crate::api::handlers::racks;
 use crate::api::handlers::topology::{SELECTORS, selectors};
-use crate::api::params::{Params, Value};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::go;
+use crate::api::routing::params::{Params, Value};
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
 use crate::go::duration;
-use crate::master;
 use crate::model::{ClusterValue, MediaType};
 use crate::wire::reply::{ApiError, quoted};
+use crate::{go, master};
 use std::collections::BTreeMap;
 
 /// A shorter backup time-out is raised to this. Meant as seconds by v3.5.3, used as nanoseconds.

@@ -3,16 +3,16 @@
 
 use super::flow;
 use super::shared::{set_attributes, set_transactions, transaction_mask, trash_interval};
-use crate::api::params::Params;
+use crate::api::routing::params::Params;
 use crate::config::Config;
 use crate::go::number::parse_bool;
 use crate::ids::VolumeId;
 use crate::limits::{DATA_PARTITIONS_INITIAL_MIN, DATA_PARTITIONS_PER_REQUEST_MAX, GIB};
-use crate::master::users::{is_user_id, why_no_user_id};
-use crate::master::volume::NewVolume;
+use crate::master::access::users::{is_user_id, why_no_user_id};
+use crate::master::volumes::volume::NewVolume;
 use crate::model::{ClassQuota, StorageClass, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
-use crate::plan::storage_class;
+use crate::plan::volumes::storage_class;
 use crate::wire::reply::ApiError;
 
 /// A data partition must be larger than this, GB.

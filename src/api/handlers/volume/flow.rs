@@ -1,6 +1,6 @@
 //! Flow limits of a volume or a zone, given in MB per second.
 
-use crate::api::params::{Params, parse};
+use crate::api::routing::params::{Params, parse};
 use crate::wire::reply::ApiError;
 
 const MB: u64 = 1 << 20;

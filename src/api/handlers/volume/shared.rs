@@ -1,8 +1,8 @@
 //! The parameters that `/admin/createVol` and `/vol/update` share. What a request does not name
 //! stays as it is in the record.
 
-use crate::api::params::{Params, Value};
-use crate::api::route::*;
+use crate::api::routing::params::{Params, Value};
+use crate::api::routing::route::*;
 use crate::model::{Attribute, Place, Volume};
 use crate::view::tx_mask;
 use crate::wire::reply::ApiError;

@@ -4,11 +4,11 @@
 //! Invariant: pure. The caller writes the result in the transaction that read the present record.
 
 use super::shared::{set_attributes, set_transactions, transaction_mask, trash_interval};
-use crate::api::params::Params;
+use crate::api::routing::params::Params;
 use crate::go::number::parse_int;
 use crate::limits::GIB;
 use crate::model::{ClassQuota, StorageClass, Volume, VolumeType};
-use crate::plan::storage_class::{CLASS_NUMBERS, class_name, class_names};
+use crate::plan::volumes::storage_class::{CLASS_NUMBERS, class_name, class_names};
 use crate::state::State;
 use crate::wire::reply::{ApiError, errors};
 use md5::{Digest, Md5};

@@ -8,7 +8,7 @@ use cfs_master::config::Config;
 use cfs_master::env::private::make_entries_private;
 use cfs_master::env::rocks::write_portable;
 use cfs_master::model::key::APPLIED;
-use cfs_master::restore::Pairs;
+use cfs_master::offline::restore::Pairs;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File};
 use std::io::{self, Write};

@@ -1,13 +1,14 @@
 //! `/restartPlan`: the order of a rolling restart, what each step would cost clients, and whether its processes are back.
 
 use crate::api::handlers::named::{self, Among};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::typed::host_of;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::typed::host_of;
 use crate::features::diagnostics::rules::health::volume_name;
-use crate::features::diagnostics::rules::{stops, takers::beyond_help};
+use crate::features::diagnostics::rules::stops;
+use crate::features::diagnostics::rules::writable::beyond_help;
 use crate::features::diagnostics::views::voters_without;
-use crate::master::instance;
+use crate::master::group::instance;
 use crate::model::PartitionKind;
 use crate::plan::cluster::Cluster;
 use crate::view::masters::MasterView;

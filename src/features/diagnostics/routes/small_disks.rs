@@ -1,7 +1,7 @@
 //! `/smallDisks`: the data nodes with a disk that has less than a partition size free, of one volume or of any.
 
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
 use crate::plan::moves::reservations::small_nodes;
 use crate::wire::reply::{ApiError, errors};
 

@@ -2,17 +2,17 @@
 
 use crate::api::handlers::look;
 use crate::api::handlers::named::{self, Among};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
 use crate::features::diagnostics::rules::stops;
-use crate::features::diagnostics::rules::takers::{beyond_help, takers};
+use crate::features::diagnostics::rules::writable::{beyond_help, takers};
 use crate::features::diagnostics::run::{self, approvals};
 use crate::features::diagnostics::views::{BlockedView, RestartView, StopView, voters_without};
-use crate::master::masters::silent_from_now;
-use crate::master::probes;
+use crate::master::group::masters::silent_from_now;
+use crate::master::replicas::probes;
 use crate::mutants::mutant;
-use crate::plan::maintenance::{STOP_RESERVED_SECS, announced};
-use crate::plan::writes::with_unknown_host;
+use crate::plan::cluster::maintenance::{STOP_RESERVED_SECS, announced};
+use crate::plan::volumes::writes::with_unknown_host;
 use crate::state::State;
 use crate::wire::reply::{ApiError, printable};
 use cfs_master_base::quorum::Quorum;

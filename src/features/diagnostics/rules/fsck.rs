@@ -2,12 +2,11 @@
 
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{DataPartition, InternedList, Move, PartitionKind, Phase, Volume};
-use crate::plan::capability;
-use crate::plan::cluster::Cluster;
-use crate::plan::copies::describe;
-use crate::plan::life::Life;
-use crate::plan::partition::{Findings, Found, Partition, leader, lives};
-use crate::plan::strays::{self, Stray};
+use crate::plan::cluster::replica_life::Life;
+use crate::plan::cluster::{Cluster, capability};
+use crate::plan::integrity::copies::describe;
+use crate::plan::recovery::strays::{self, Stray};
+use crate::plan::volumes::partition::{Findings, Found, Partition, leader, lives};
 use crate::state::State;
 use crate::wire::peer::Peer;
 use crate::wire::reply::quoted;
@@ -183,7 +182,7 @@ fn strays(cluster: &Cluster<'_>) -> Vec<Mismatch> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::data_partition;
+    use crate::plan::volumes::data_partition;
     use crate::plan::world::{World, data_addr, data_heartbeat, data_report};
     use imbl::OrdMap;
 

@@ -24,12 +24,12 @@ use crate::model::{PartitionKey, PartitionKind, Phase, QuietKind, Silence};
 use crate::plan::autopilot::{Status, record_of};
 use crate::plan::cluster::Cluster;
 
-use crate::plan::liveness::Liveness;
-use crate::plan::maintenance::{maintained, quiet};
-use crate::plan::margin::Margins;
+use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::maintenance::{maintained, quiet};
+use crate::plan::cluster::safeguards::Safeguards;
 use crate::plan::moves::precedence::is_stalled;
-use crate::plan::partition::{Found, Trouble, Troubled};
-use crate::plan::safeguards::Safeguards;
+use crate::plan::placement::margin::Margins;
+use crate::plan::volumes::partition::{Found, Trouble, Troubled};
 use crate::wire::reply::printable;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -365,7 +365,7 @@ fn restored(cluster: &Cluster<'_>) -> Option<Symptom> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::data_partition::check_volume;
+    use crate::plan::volumes::data_partition::check_volume;
     use crate::plan::world::{World, data_addr, data_heartbeat};
     use std::sync::Arc;
 

@@ -3,9 +3,9 @@
 use crate::ids::PartitionId;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
-use crate::plan::liveness::Liveness;
-use crate::plan::partition::{Partition, leader, live_hosts};
-use crate::plan::reports::NodeKey;
+use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::reports::NodeKey;
+use crate::plan::volumes::partition::{Partition, leader, live_hosts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -100,7 +100,11 @@ fn look<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> Optio
     let mut others = live_hosts(cluster, partition);
     others.retain(|host| {
         *host != addr
-            && crate::plan::copies::is_complete(cluster.state, (P::KIND, partition.id()), host)
+            && crate::plan::integrity::copies::is_complete(
+                cluster.state,
+                (P::KIND, partition.id()),
+                host,
+            )
     });
     // Those of one node set spread over all of its other nodes.
     let at = partition.id().0 as usize % others.len().max(1);

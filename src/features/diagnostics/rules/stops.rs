@@ -1,17 +1,17 @@
 //! May these nodes stop? Not if a partition would lack a majority of its replicas then. And which volumes
 //! would take no appends, which need all hosts of a partition?
 
-use super::takers::takers;
+use super::writable::takers;
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{InternedList, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::is_complete;
-use crate::plan::life::Life;
-use crate::plan::margin::quorum;
-use crate::plan::partition::{Partition, life, lives};
-use crate::plan::reports::NodeKey;
-use crate::plan::unrecorded::{unrecorded, was_restored};
+use crate::plan::cluster::replica_life::Life;
+use crate::plan::cluster::reports::NodeKey;
+use crate::plan::integrity::copies::is_complete;
+use crate::plan::placement::margin::quorum;
+use crate::plan::recovery::unrecorded::{unrecorded, was_restored};
+use crate::plan::volumes::partition::{Partition, life, lives};
 use cfs_master_base::quorum::Quorum;
 use std::collections::{BTreeMap, BTreeSet};
 

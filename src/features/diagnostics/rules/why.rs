@@ -2,25 +2,24 @@
 
 use super::age;
 use super::health::Outages;
-use crate::model::PartitionKey;
 use crate::model::{
-    DataNode, DataPartition, Ending, MetaNode, MetaPartition, Move, PartitionKind, PartitionStatus,
-    PastMove, Phase, Volume,
+    DataNode, DataPartition, Ending, MetaNode, MetaPartition, Move, PartitionKey, PartitionKind,
+    PartitionStatus, PastMove, Phase, Volume,
 };
 use crate::plan::autopilot::repair_room;
-use crate::plan::broken::{fault_of, faults_on};
-use crate::plan::capability::{MOVES, may_copy};
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::{describe, is_condemned};
-use crate::plan::eligibility::{NewReplica, Site};
-use crate::plan::life::Life;
-use crate::plan::liveness::Liveness;
-use crate::plan::partition::{Assessment, Partition, life};
+use crate::plan::cluster::broken::{fault_of, faults_on};
+use crate::plan::cluster::capability::{MOVES, may_copy};
+use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::replica_life::Life;
+use crate::plan::integrity::copies::{describe, is_condemned};
+use crate::plan::moves::waits::Reason;
+use crate::plan::placement::eligibility::{NewReplica, Site};
 use crate::plan::placement::{Demand, Selectors, choose_for};
-use crate::plan::steering::Detour;
-use crate::plan::volume::{Facts, has_never_had_leader};
-use crate::plan::waits::Reason;
-use crate::plan::{data_partition, meta_partition};
+use crate::plan::volumes::partition::{Assessment, Partition, life};
+use crate::plan::volumes::steering::Detour;
+use crate::plan::volumes::volume::{Facts, has_never_had_leader};
+use crate::plan::volumes::{data_partition, meta_partition};
 use crate::view::autopilot::slow_text;
 use crate::view::units::size;
 use crate::wire::reply::printable;

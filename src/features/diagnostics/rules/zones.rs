@@ -2,8 +2,8 @@
 
 use crate::model::{MediaType, PartitionKey, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::partition::Partition;
 use crate::plan::placement::{ZoneMap, ZoneRule};
+use crate::plan::volumes::partition::Partition;
 use std::collections::BTreeMap;
 
 /// The zone of each node, and the zones that have nodes.

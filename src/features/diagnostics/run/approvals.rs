@@ -1,10 +1,11 @@
 //! Approved stops. Each is a reservation in the node's record of planned downtime, beside its maintenance.
 
 use super::make_room;
-use crate::master::caller::{caller_text, own_work};
-use crate::master::{Master, instance};
+use crate::master::Master;
+use crate::master::access::caller::{caller_text, own_work};
+use crate::master::group::instance;
 use crate::model::{ApprovedStop, Key, PartitionKind, QuietKind, Record, Silence};
-use crate::plan::maintenance::{STOP_RESERVED_SECS, approved_stops};
+use crate::plan::cluster::maintenance::{STOP_RESERVED_SECS, approved_stops};
 use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 

@@ -2,11 +2,11 @@
 
 use crate::master::Master;
 use crate::master::rehearsal::{self, forecast};
-use crate::plan::broken::faults_on;
+use crate::plan::autopilot::forecast::Forecast;
 use crate::plan::cluster::Cluster;
-use crate::plan::forecast::Forecast;
-use crate::plan::liveness::Liveness;
-use crate::plan::maintenance::maintained;
+use crate::plan::cluster::broken::faults_on;
+use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::maintenance::maintained;
 use std::sync::Arc;
 
 pub(crate) type Cache = rehearsal::Cache<Failures, Forecast>;

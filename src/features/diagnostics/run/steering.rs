@@ -1,10 +1,10 @@
 //! Gives clients other partitions before data nodes restart.
 
-use crate::features::diagnostics::rules::takers::takers;
+use crate::features::diagnostics::rules::writable::takers;
 use crate::master::Master;
-use crate::master::partitions::create_data_partitions;
-use crate::plan::maintenance::announced;
-use crate::plan::steering::OTHERS_MIN;
+use crate::master::replicas::partitions::create_data_partitions;
+use crate::plan::cluster::maintenance::announced;
+use crate::plan::volumes::steering::OTHERS_MIN;
 use futures::{StreamExt, stream};
 
 /// Volumes that get partitions in one request. The next one continues.

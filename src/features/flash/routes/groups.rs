@@ -1,10 +1,10 @@
 //! Routes of flash groups: their slots and nodes. Most refusals of parameters have code 1 here.
 
 use super::nodes::look;
-use crate::api::params::{Params, parse};
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::params::{Params, parse};
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::features::flash::rules::groups::NewGroup;
 use crate::features::flash::run;
 use crate::features::flash::run::groups::{Nodes, no_group};
@@ -209,7 +209,7 @@ pub async fn remove_node(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/client/flashGroups`: which group has which slots. Never compressed.
 pub async fn client_view(ctx: Ctx) -> Result<Reply, ApiError> {
     let view = look(&ctx, FlashGroupView::of);
-    let body = crate::api::reply::success(&view)
+    let body = crate::api::routing::reply::success(&view)
         .ok_or_else(|| ApiError::internal("fail to marshal http reply"))?;
     Ok(Reply::cached(body))
 }

@@ -1,9 +1,9 @@
 //! Routes of flash nodes: registration, switches, views, and limits of reads and writes.
 
-use crate::api::params::Params;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::params::Params;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::features::flash::rules::Fleet;
 use crate::features::flash::run;
 use crate::features::flash::run::nodes::no_flash_node;

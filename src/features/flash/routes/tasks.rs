@@ -1,9 +1,9 @@
 //! Routes of the manual tasks of the flash cache.
 
-use crate::api::params::parse;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::params::parse;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::features::flash::run;
 use crate::features::flash::run::tasks::Command;
 use crate::go;

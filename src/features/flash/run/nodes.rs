@@ -5,7 +5,7 @@ use crate::features::flash::rules::tasks::has_ended;
 use crate::ids::{NodeId, Term};
 use crate::limits;
 use crate::master::Master;
-use crate::master::cleanup::still_leads;
+use crate::master::replicas::cleanup::still_leads;
 use crate::model::{Counter, FlashEviction, FlashNode, Key, Record};
 use crate::nodes::http;
 use crate::state::{State, Txn};

@@ -1,14 +1,14 @@
 //! Routes of the lifecycle rules of volumes.
 
 use crate::api::handlers::volume;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
-use crate::api::v3_6;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
+use crate::api::routing::v3_6;
 use crate::features::lifecycle::rules::configuration;
 use crate::go;
 use crate::go::json::{Json, Object};
-use crate::model::pools;
+use crate::model::cubefs::pools;
 use crate::model::{Key, LcConfiguration, LcExpiration, LcFilter, LcRule, LcTransition};
 use crate::wire::reply::{ApiError, errors};
 

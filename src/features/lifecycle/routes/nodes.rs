@@ -1,9 +1,9 @@
 //! Routes of lc nodes and their lifecycle scans.
 
 use crate::api::handlers::addr::check_ip;
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
-use crate::api::route::*;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
+use crate::api::routing::route::*;
 use crate::features::lifecycle::rules::Scope;
 use crate::features::lifecycle::run;
 use crate::features::lifecycle::run::Stopped;

@@ -1,7 +1,7 @@
 //! Which lifecycle rules a volume may have.
 
 use crate::model::{LcConfiguration, LcRule, LcTransition, StorageClass, Volume};
-use crate::plan::storage_class::class_names;
+use crate::plan::volumes::storage_class::class_names;
 use crate::wire::reply::{ApiError, errors};
 use std::collections::BTreeSet;
 

@@ -3,17 +3,17 @@
 //! The plan's record says which replica is moving, and the move's own record how far it is: the
 //! next leader continues there. v3.5.3 skips partitions that were begun.
 
-pub use crate::model::balance::DONE_KEPT_SECS;
+pub use crate::model::cubefs::balance::DONE_KEPT_SECS;
 
 use super::{ends, kind, not_enough, other_destinations, replica_after, status};
 use crate::ids::PartitionId;
 use crate::model::{BalancePlan, MetaPartition, PartitionBalance, PartitionKind, ReplicaBalance};
 use crate::plan::cluster::Cluster;
-use crate::plan::eligibility::Site;
-use crate::plan::life::Life;
-use crate::plan::liveness::Liveness;
-use crate::plan::meta_partition::{leader, life};
+use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::replica_life::Life;
 use crate::plan::moves::meta::allowed;
+use crate::plan::placement::eligibility::Site;
+use crate::plan::volumes::meta_partition::{leader, life};
 use crate::wire::reply::{ApiError, errors};
 use std::time::Duration;
 

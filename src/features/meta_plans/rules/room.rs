@@ -5,9 +5,9 @@ use crate::ids::{NodeId, NodeSetId};
 use crate::limits::GIB;
 use crate::model::{MetaNode, PartitionBalance, ReplicaBalance};
 use crate::plan::cluster::Cluster;
-use crate::plan::eligibility::{Force, RACK, Site};
+use crate::plan::cluster::reports::MetaNodeReport;
 use crate::plan::placement::ZoneMap;
-use crate::plan::reports::MetaNodeReport;
+use crate::plan::placement::eligibility::{Force, RACK, Site};
 use std::collections::BTreeMap;
 
 /// Memory that stays free on a node that takes replicas.

@@ -11,7 +11,7 @@ use crate::model::{
     BalancePlan, MediaType, MetaNode, MetaPartition, Move, PartitionBalance, PartitionKind,
     ReplicaBalance, StorageClass, Task, Volume,
 };
-use crate::plan::eligibility::Site;
+use crate::plan::placement::eligibility::Site;
 use crate::plan::world::{WALL, World, meta_addr, meta_heartbeat, meta_report};
 use crate::wire::reply::ApiError;
 use crate::wire::report::{MetaNodeHeartbeatResponse, MetaPartitionReport};

@@ -9,11 +9,11 @@ use crate::model::{DataPartition, Duty, DutyMode, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::autopilot::record_of;
 use crate::plan::cluster::Cluster;
-use crate::plan::life::Life;
+use crate::plan::cluster::replica_life::Life;
+use crate::plan::cluster::stuck::{Sign, Stuck, is_moving};
 use crate::plan::moves::allowed::{is_healthy, is_outside_group};
 use crate::plan::moves::gate::{Basis, permit};
-use crate::plan::partition::{Partition, leader, members, reported_life};
-use crate::plan::stuck::{Sign, Stuck, is_moving};
+use crate::plan::volumes::partition::{Partition, leader, members, reported_life};
 use cfs_master_base::quorum::Quorum;
 use std::collections::BTreeSet;
 

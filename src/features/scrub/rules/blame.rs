@@ -1,12 +1,12 @@
 //! Which replica is wrong, and whether that is certain.
 //!
-//! A majority proves nothing unless it is independent (`plan::origins`). Nor does a replica's mismatch with its
+//! A majority proves nothing unless it is independent (`plan::integrity::origins`). Nor does a replica's mismatch with its
 //! own CRC: a node stores wrong ones for what it copies with a `dpRepairBlockSize` above 128 KiB.
 
 use crate::model::{DataPartition, PartitionKind};
 use crate::mutants::mutant;
-use crate::plan::copies::is_condemned;
-use crate::plan::origins::{Files, Origins};
+use crate::plan::integrity::copies::is_condemned;
+use crate::plan::integrity::origins::{Files, Origins};
 use crate::state::State;
 
 /// The hosts that deviate, and whether they are surely the damaged ones.

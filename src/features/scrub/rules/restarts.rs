@@ -5,7 +5,7 @@ use crate::limits::NODE_TIMEOUT;
 use crate::model::own::overdue::Restart;
 use crate::model::{Overdue, Starts};
 use crate::plan::cluster::Cluster;
-use crate::plan::overdue::SAFE_AFTER_SECS;
+use crate::plan::integrity::overdue::SAFE_AFTER_SECS;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -4,14 +4,14 @@
 //! the same over many looks, between which the replicas catch up with each other.
 
 use crate::master::Master;
-use crate::master::compare::{Charges, Use};
-use crate::master::divergence::{compare, store};
-use crate::master::loading::load_meta_replica;
+use crate::master::replicas::compare::{Charges, Use};
+use crate::master::replicas::divergence::{compare, store};
+use crate::master::replicas::loading::load_meta_replica;
 use crate::model::{Divergence, MetaPartition, MetaScrubs, PartitionKind, ScrubRun};
 use crate::nodes::meta_dump::{DUMPS, Item, REPLICATED, Replica, Row};
-use crate::plan::capability::COMMIT_INDEX;
-use crate::plan::meta_scrub;
-use crate::plan::meta_scrub::{are_level, counts_differ, difference, next_partition};
+use crate::plan::cluster::capability::COMMIT_INDEX;
+use crate::plan::integrity::meta_scrub;
+use crate::plan::integrity::meta_scrub::{are_level, counts_differ, difference, next_partition};
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
 use futures::future::try_join_all;
 use serde_json::Value;

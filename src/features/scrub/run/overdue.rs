@@ -1,4 +1,4 @@
-//! Works off the scrubs that are owed (`plan::overdue`), in passes over their partitions.
+//! Works off the scrubs that are owed (`plan::integrity::overdue`), in passes over their partitions.
 
 use super::step::{Depth, Effort, step};
 use super::{TURN, change};
@@ -7,10 +7,11 @@ use crate::features::scrub::rules::window::{
     BY_MASTERS_MAX, OWED_WIDTH, WIDTH, lanes, sort_by_backlog,
 };
 use crate::ids::PartitionId;
-use crate::master::{Master, probes};
+use crate::master::Master;
+use crate::master::replicas::probes;
 use crate::model::own::overdue::Due;
 use crate::model::{DataPartition, FindingKind, Overdue, PartitionKind, Phase};
-use crate::plan::origins::Origins;
+use crate::plan::integrity::origins::Origins;
 use crate::state::State;
 use futures::future::join_all;
 use rangemap::RangeSet;

@@ -4,7 +4,7 @@ use super::{awaits_reports, change};
 use crate::features::scrub::rules::restarts::Watch;
 use crate::master::Master;
 use crate::model::Scrub;
-use crate::plan::overdue;
+use crate::plan::integrity::overdue;
 use crate::state::State;
 use crate::wire::reply::ApiError;
 

@@ -1,7 +1,7 @@
 //! Enables and disables verifiers.
 
 use crate::master::Master;
-use crate::master::rights::random_secret;
+use crate::master::access::rights::random_secret;
 use crate::wire::reply::ApiError;
 
 /// Port 0 disables them. The key is made once, and kept unless a new one is asked for.

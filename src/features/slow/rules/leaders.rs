@@ -4,8 +4,8 @@ use crate::model::own::slow::Device;
 use crate::model::{PartitionKey, PartitionKind, QuietKind};
 use crate::plan::autopilot::record_of;
 use crate::plan::cluster::Cluster;
-use crate::plan::maintenance::quiet;
-use crate::plan::partition::{Partition, leader, live_hosts};
+use crate::plan::cluster::maintenance::quiet;
+use crate::plan::volumes::partition::{Partition, leader, live_hosts};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

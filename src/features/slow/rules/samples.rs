@@ -7,9 +7,9 @@ use crate::model::own::slow::Device;
 use crate::model::{Duty, DutyMode, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::autopilot::record_of;
-use crate::plan::capability::META_PING;
 use crate::plan::cluster::Cluster;
-use crate::plan::eligibility::Site;
+use crate::plan::cluster::capability::META_PING;
+use crate::plan::placement::eligibility::Site;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! The console: one page, put together from the files in `console/`. It reads the other routes.
 
-use crate::api::reply::Reply;
-use crate::api::request::Ctx;
+use crate::api::routing::reply::Reply;
+use crate::api::routing::request::Ctx;
 use crate::wire::reply::ApiError;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use http::header::{CONTENT_SECURITY_POLICY, HeaderValue};

@@ -3,12 +3,12 @@
 use crate::model::own::slow::Steering;
 use crate::model::{Brake, DutyMode};
 use crate::plan::autopilot::{Status, explain, record_of};
-use crate::plan::broken::faults_on;
-use crate::plan::capacity::Verdict;
 use crate::plan::cluster::Cluster;
-use crate::plan::liveness::Liveness;
-use crate::plan::meta_scrub;
-use crate::plan::partition::{Found, Trouble, Troubled};
+use crate::plan::cluster::broken::faults_on;
+use crate::plan::cluster::liveness::Liveness;
+use crate::plan::integrity::meta_scrub;
+use crate::plan::placement::capacity::Verdict;
+use crate::plan::volumes::partition::{Found, Trouble, Troubled};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

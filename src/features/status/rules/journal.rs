@@ -4,7 +4,7 @@
 
 use super::conditions::{Condition, Conditions, DOWN};
 use crate::plan::cluster::Cluster;
-use crate::plan::maintenance::is_in_maintenance;
+use crate::plan::cluster::maintenance::is_in_maintenance;
 use crate::view::health_code::Code;
 use crate::view::incident::Incident;
 use crate::view::units::age;

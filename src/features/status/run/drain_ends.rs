@@ -2,7 +2,7 @@
 
 use crate::master::Master;
 use crate::master::rehearsal::{self, drain_ends, open_drains};
-use crate::plan::forecast::{DrainEnds, Drained};
+use crate::plan::autopilot::forecast::{DrainEnds, Drained};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use super::journal::last_known;
 use crate::features::status::views::{GroupStatus, MasterRow};
 use crate::ids::MasterId;
 use crate::master::Master;
-use crate::master::masters::masters;
+use crate::master::group::masters::masters;
 use crate::observe::BUILD;
 use crate::raft::State;
 use bytes::Bytes;

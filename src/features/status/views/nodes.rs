@@ -2,12 +2,12 @@
 
 use super::{Work, WorkState, drains, first_word, words};
 use crate::model::{DataNode, MetaNode, PartitionKind, QuietKind};
-use crate::plan::broken::{fault_of, faults_on};
 use crate::plan::cluster::Cluster;
-use crate::plan::liveness::Liveness;
-use crate::plan::maintenance::quiet;
-use crate::plan::racks::Rack;
-use crate::plan::usable::meta_node_over_threshold;
+use crate::plan::cluster::broken::{fault_of, faults_on};
+use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::maintenance::quiet;
+use crate::plan::placement::racks::Rack;
+use crate::plan::placement::usable::meta_node_over_threshold;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

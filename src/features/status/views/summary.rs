@@ -4,8 +4,8 @@ use super::Work;
 use crate::model::PartitionKind;
 use crate::plan::autopilot::Status;
 use crate::plan::cluster::Cluster;
-use crate::plan::liveness::Liveness;
-use crate::plan::partition::{Found, Trouble};
+use crate::plan::cluster::liveness::Liveness;
+use crate::plan::volumes::partition::{Found, Trouble};
 use crate::view::masters::MasterView;
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 
 use crate::ids::PartitionId;
 use crate::plan::cluster::Cluster;
-use crate::plan::reports::Rate;
+use crate::plan::cluster::reports::Rate;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -4,8 +4,8 @@ use super::first_word;
 use crate::limits::GIB;
 use crate::model::{PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::partition::{Found, Trouble};
-use crate::plan::volume::{Facts, inode_count, unreported_partitions, used_bytes};
+use crate::plan::volumes::partition::{Found, Trouble};
+use crate::plan::volumes::volume::{Facts, inode_count, unreported_partitions, used_bytes};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

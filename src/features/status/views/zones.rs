@@ -2,12 +2,11 @@
 
 use super::Summary;
 use crate::features::status::rules::growth::{Growth, usage};
-use crate::model::ApprovedStop;
-use crate::model::PartitionKind;
-use crate::plan::capacity::Verdict;
+use crate::model::{ApprovedStop, PartitionKind};
 use crate::plan::cluster::Cluster;
-use crate::plan::maintenance::approved_stops;
-use crate::plan::reports::sum;
+use crate::plan::cluster::maintenance::approved_stops;
+use crate::plan::cluster::reports::sum;
+use crate::plan::placement::capacity::Verdict;
 use crate::state::State;
 use crate::view::capacity::RoomView;
 use crate::view::units::age;

@@ -14,7 +14,7 @@ use crate::master::moves::displace;
 use crate::master::moves::replicas::is_moving;
 use crate::master::moves::requests::Requests;
 use crate::model::{Actor, DecommissionDisk, DecommissionStatus, IgnoredPartition, PartitionKind};
-use crate::plan::maintenance::maintained;
+use crate::plan::cluster::maintenance::maintained;
 use crate::plan::moves::disks::{self, DiskKey, Tally};
 use crate::plan::moves::drain::broken::{self, Remedy};
 use crate::plan::moves::drain::disk::{self, Step};

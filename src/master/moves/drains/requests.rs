@@ -5,7 +5,7 @@ use crate::master::moves::MetaMove;
 use crate::master::moves::decommission::Marked;
 use crate::master::moves::import::read_move;
 use crate::master::moves::requests::Requests;
-use crate::model::balance::status;
+use crate::model::cubefs::balance::status;
 use crate::model::{
     Actor, BalancePlan, DecommissionDisk, EmptyNode, IgnoredPartition, Key, PartitionKind,
 };

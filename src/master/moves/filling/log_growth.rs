@@ -6,7 +6,7 @@ use crate::ids::Term;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::master::Master;
 use crate::master::moves::changes::change_move;
-use crate::master::replica::Replicas;
+use crate::master::replicas::replica::Replicas;
 use crate::model::{Move, PartitionKind, Phase};
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::MoveChange;

@@ -7,10 +7,10 @@
 
 use super::extents::{NORMAL, last_extent};
 use super::target::Target;
-use crate::master::replica::on;
+use crate::master::replicas::replica::on;
 use crate::mutants::mutant;
 use crate::nodes::CallError;
-use crate::plan::capability::PACKET_VERSION;
+use crate::plan::cluster::capability::PACKET_VERSION;
 use crate::plan::moves::gate::is_failing;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::{FLAG_PROTO_VERSION, PROTO_VERSION, Packet};

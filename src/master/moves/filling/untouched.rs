@@ -7,7 +7,7 @@
 use super::extents::{NORMAL, Watermark, listing};
 use super::prime::FIRST_JOINING;
 use super::target::Target;
-use crate::master::replica::on;
+use crate::master::replicas::replica::on;
 use crate::model::Baseline;
 use crate::mutants::mutant;
 use crate::wire::reply::ApiError;

@@ -2,8 +2,8 @@
 //! it has stored and applied as much as the others had, and agrees with a right one.
 
 use crate::master::Master;
-use crate::master::divergence::{Comparison, compare, disputed, receives_snapshot};
-use crate::master::loading::load_meta_replica as load;
+use crate::master::replicas::divergence::{Comparison, compare, disputed, receives_snapshot};
+use crate::master::replicas::loading::load_meta_replica as load;
 use crate::model::{Evidence, Move, Phase};
 use crate::mutants::mutant;
 use crate::plan::moves::Reached;

@@ -7,9 +7,9 @@ use crate::master::Master;
 use crate::model::{DataNode, PartitionKind, Quota, UidLimit, Volume};
 use crate::mutants::mutant;
 use crate::nodes::encode;
-use crate::plan::backups;
-use crate::plan::readdressed::may_lack_replicas;
-use crate::plan::usage_limits;
+use crate::plan::integrity::backups;
+use crate::plan::recovery::readdressed::may_lack_replicas;
+use crate::plan::volumes::usage_limits;
 use crate::state::State;
 use crate::wire::request::{
     HeartBeatRequest, QuotaHeartBeatInfo, QuotaLimitedInfo, TxInfo, UidSpaceInfo,

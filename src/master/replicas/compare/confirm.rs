@@ -1,12 +1,12 @@
-//! Reads a suspect block again until it is settled or surely differs (`plan::compare`).
+//! Reads a suspect block again until it is settled or surely differs (`plan::integrity::compare`).
 
 use super::scan::Readers;
 use super::{Charges, Span};
 use crate::limits::PAGE;
-use crate::master::replica::Replicas;
+use crate::master::replicas::replica::Replicas;
 use crate::model::FindingKind;
 use crate::nodes::read::Contents;
-use crate::plan::compare::Suspects;
+use crate::plan::integrity::compare::Suspects;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use std::time::Duration;

@@ -17,9 +17,9 @@ pub(crate) use verifiers::ping_verifiers;
 
 use crate::limits;
 use crate::master::Master;
-use crate::master::replica::Replicas;
+use crate::master::replicas::replica::Replicas;
 use crate::model::FindingKind;
-use crate::plan::reading::Pace;
+use crate::plan::integrity::bandwidth::Pace;
 use crate::verifier::BLOCK;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;

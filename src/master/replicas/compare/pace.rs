@@ -4,7 +4,7 @@ use crate::env::Mono;
 use crate::ids::MasterId;
 use crate::limits::READ_BYTES;
 use crate::master::Master;
-use crate::master::replica::Replicas;
+use crate::master::replicas::replica::Replicas;
 use crate::model::{DataPartition, ScrubSettings};
 use std::sync::atomic::Ordering;
 

@@ -9,12 +9,12 @@
 use super::data::is_before_copy;
 use super::{FIRST_PAUSE, in_time};
 use crate::ids::Term;
-use crate::master::cleanup::still_leads;
-use crate::master::replica::{Replicas, STALLED_AFTER};
+use crate::master::replicas::cleanup::still_leads;
+use crate::master::replicas::replica::{Replicas, STALLED_AFTER};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
+use crate::plan::cluster::stuck::{Response, Seen, Sign};
 use crate::plan::moves::Answer;
-use crate::plan::stuck::{Response, Seen, Sign};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::task::Subject;

@@ -6,16 +6,16 @@ use super::one::Outcome;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::Master;
-use crate::master::leaders::take_lead_from_hidden;
 use crate::master::live::Live;
+use crate::master::replicas::leaders::take_lead_from_hidden;
 use crate::model::own::overdue::Restart;
 use crate::model::{DataPartition, Overdue, Stale};
 use crate::mutants::mutant;
-use crate::plan::copies::may_hold_only_version;
-use crate::plan::fence::is_needed_to_hide;
-use crate::plan::overdue;
-use crate::plan::partition::Partition;
-use crate::plan::stuck::{Probed, Response, Sign, Stuck};
+use crate::plan::cluster::stuck::{Probed, Response, Sign, Stuck};
+use crate::plan::integrity::copies::may_hold_only_version;
+use crate::plan::integrity::overdue;
+use crate::plan::moves::fence::is_needed_to_hide;
+use crate::plan::volumes::partition::Partition;
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -79,7 +79,7 @@ impl Staleness {
         let overdue = &state.scrubber().overdue;
         let is_proven = |id: &PartitionId| {
             state.data_partitions.get(id).is_none_or(|dp| {
-                !dp.stale_hosts().iter().any(|host| may_have_skipped(state, &overdue, dp, host))
+                !dp.stale_hosts().iter().any(|host| may_have_skipped(state, overdue, dp, host))
             })
         };
         self.unproven.extract_if(.., is_proven).collect()

@@ -4,18 +4,17 @@
 //! group its majority. Then the attempt is given up at once, which gives the majority back.
 
 use super::View;
-use crate::broken::is_broken;
-use crate::capability::may_copy;
-use crate::copies::{is_complete, is_stale};
-use crate::fence;
-use crate::life::Life;
+use crate::cluster::broken::is_broken;
+use crate::cluster::capability::may_copy;
+use crate::cluster::replica_life::Life;
+use crate::integrity::copies::{is_complete, is_stale};
 use crate::model::{DataPartition, Ending, PartitionKind, PartitionStatus, Phase};
 use crate::moves::room::{RESERVED_WITHIN, lacks_room, may_be_reserved};
-use crate::moves::{Action, Ask, MoveChange, UPGRADE_FIRST, allowed, finish, wait};
+use crate::moves::waits::Reason;
+use crate::moves::{Action, Ask, MoveChange, UPGRADE_FIRST, allowed, fence, finish, wait};
 use crate::mutants::mutant;
-use crate::partition::{is_lost, life};
 use crate::quorum::Quorum;
-use crate::waits::Reason;
+use crate::volumes::partition::{is_lost, life};
 use crate::wire::reply::{ApiError, Lack};
 use std::time::Duration;
 

@@ -1,14 +1,14 @@
 //! The step that removes the old data replica of a move.
 
 use super::{View, doubted, failed, lost};
-use crate::life::Life;
+use crate::cluster::replica_life::Life;
 use crate::model::{DataPartition, Duty, Task};
 use crate::moves::gate::{self, Basis, Permit, Refusal};
 use crate::moves::movable::is_relieved;
+use crate::moves::waits::Reason;
 use crate::moves::{Action, Ask, PATIENCE_SECS, allowed, source, wait, wait_to_remove};
 use crate::mutants::mutant;
-use crate::partition::{is_lost, life};
-use crate::waits::Reason;
+use crate::volumes::partition::{is_lost, life};
 use crate::wire::reply::{ApiError, errors};
 use std::time::Duration;
 

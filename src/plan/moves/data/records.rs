@@ -1,14 +1,14 @@
 //! What each step of a move changes in its record and in that of the data partition.
 
-use crate::fence::APPENDS_CONTINUE;
 use crate::model::own::move_details::Proof;
 use crate::model::{
     DataPartition, Duty, Ending, Leftover, Move, Phase, ReplicaDisk, Task, Transfer,
 };
+use crate::moves::fence::APPENDS_CONTINUE;
 use crate::moves::movable::{Effect, Stamp, is_relieved, leftover};
 use crate::moves::{MoveChange, advance, allowed, attempts, fields};
 use crate::mutants::mutant;
-use crate::partition::Partition;
+use crate::volumes::partition::Partition;
 use crate::wire::reply::ApiError;
 
 pub(super) fn change(

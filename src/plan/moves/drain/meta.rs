@@ -8,19 +8,19 @@ pub mod plan;
 
 use super::{generation, has_gaps, stopped_moves};
 use crate::autopilot::{Drains, Refusal};
-use crate::capability::may_copy;
 use crate::cluster::Cluster;
-use crate::eligibility::{Chooser, NewReplica};
+use crate::cluster::capability::may_copy;
 use crate::ids::{PartitionId, Term};
-use crate::meta_partition::leader;
-use crate::model::balance::status;
+use crate::model::cubefs::balance::status;
 use crate::model::{BalancePlan, EmptyNode, Ending, FailedAttempt, MetaPartition, PartitionKind};
 use crate::moves::UPGRADE_FIRST;
 use crate::moves::meta::allowed;
+use crate::moves::waits::Reason;
 use crate::placement::Selectors;
+use crate::placement::eligibility::{Chooser, NewReplica};
 use crate::state::State;
-use crate::volume::may_be_removed;
-use crate::waits::Reason;
+use crate::volumes::meta_partition::leader;
+use crate::volumes::volume::may_be_removed;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 

@@ -1,15 +1,15 @@
 //! The gate for one meta replica. No node keeps a backup of it, so its removal is final.
 
 use super::{Basis, Permit, Refusal, is_forced};
-use crate::capability::may_force_meta;
 use crate::cluster::Cluster;
-use crate::copies::is_complete;
-use crate::life::Life;
+use crate::cluster::capability::may_force_meta;
+use crate::cluster::replica_life::Life;
+use crate::integrity::copies::is_complete;
 use crate::model::{MetaPartition, Move};
 use crate::moves::meta::allowed::majority_is_left;
 use crate::moves::movable::is_relieved;
 use crate::mutants::mutant;
-use crate::partition::{Partition, life, runs_raft};
+use crate::volumes::partition::{Partition, life, runs_raft};
 use crate::wire::reply::ApiError;
 
 /// # Errors

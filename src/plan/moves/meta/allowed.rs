@@ -1,14 +1,15 @@
 //! Whether a meta partition may lose or gain a replica.
 
-use crate::capability;
-use crate::cluster::Cluster;
-use crate::eligibility::{Chooser, DRAINING, LEFTOVER, MIXED_RELEASES, NewReplica, RELEASE, Site};
-use crate::meta_partition::{leader, live_hosts};
+use crate::cluster::{Cluster, capability};
 use crate::model::{MetaPartition, PartitionKind};
 use crate::moves::{BACK_WITHIN, LATE_MAX};
-pub use crate::partition::has_unheard_hosts;
-use crate::partition::{Partition, counts_since, members, spread};
+use crate::placement::eligibility::{
+    Chooser, DRAINING, LEFTOVER, MIXED_RELEASES, NewReplica, RELEASE, Site,
+};
 use crate::quorum::Quorum;
+use crate::volumes::meta_partition::{leader, live_hosts};
+pub use crate::volumes::partition::has_unheard_hosts;
+use crate::volumes::partition::{Partition, counts_since, members, spread};
 use crate::wire::reply::{ApiError, errors, no_node};
 use std::collections::BTreeSet;
 use std::time::Duration;

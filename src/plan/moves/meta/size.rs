@@ -1,9 +1,9 @@
 //! The memory that a meta replica takes, and whether a node has room for it.
 
 use crate::cluster::Cluster;
+use crate::cluster::reports::sum;
 use crate::ids::PartitionId;
 use crate::model::{MetaPartition, PartitionKind};
-use crate::reports::sum;
 use crate::wire::reply::ApiError;
 use std::cell::RefCell;
 use std::collections::BTreeMap;

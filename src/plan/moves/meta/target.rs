@@ -3,13 +3,13 @@
 use super::allowed;
 use super::size::MetaSizes;
 use crate::autopilot::{Drains, Refusal};
-use crate::capability::may_copy;
 use crate::cluster::Cluster;
-use crate::eligibility::{Chooser, NewReplica, Room};
+use crate::cluster::capability::may_copy;
 use crate::model::{MetaPartition, Move, PartitionKind};
+use crate::moves::waits::Reason;
 use crate::moves::{MoveChange, drain};
+use crate::placement::eligibility::{Chooser, NewReplica, Room};
 use crate::placement::{self, Random, Selectors, meta_target_for};
-use crate::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 

@@ -2,15 +2,15 @@
 //! crash point was hit.
 
 use super::worker::{CPU_MILLIS, Line};
-use cfs_master::api::route::Effect;
-use cfs_master::api::table;
+use cfs_master::api::routing::route::Effect;
+use cfs_master::api::routing::table;
 use cfs_master::marks::Branch;
 use cfs_sim::checks::exemptions;
 use cfs_sim::checks::model::Verb;
-use cfs_sim::run::fault::CLASSES;
-use cfs_sim::run::options::Profile;
-use cfs_sim::run::routes;
-use cfs_sim::run::together::{Pair, all_pairs};
+use cfs_sim::run::clients::routes;
+use cfs_sim::run::faults::fault::CLASSES;
+use cfs_sim::run::faults::together::{Pair, all_pairs};
+use cfs_sim::run::setup::options::Profile;
 use cfs_sim::tally::{CONSTANT, MOVE_STEPS, VARIED, VERIFICATIONS};
 use std::collections::{BTreeMap, BTreeSet};
 

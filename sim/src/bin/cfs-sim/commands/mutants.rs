@@ -4,8 +4,8 @@ use super::again;
 use super::sweep::spread;
 use super::worker::{self, Line};
 use cfs_master::mutants::{DIRECTIONS, Mutant, OF_TESTS};
-use cfs_sim::run::options::{Options, Profile};
-use cfs_sim::run::variants::directions;
+use cfs_sim::run::setup::options::{Options, Profile};
+use cfs_sim::run::setup::variants::directions;
 
 /// Seeds that a planted bug may survive.
 const SEEDS_MAX: u64 = 2_000;
@@ -106,7 +106,8 @@ pub fn run(limit: Option<u64>, only: Option<&str>) -> u8 {
         eprintln!("no planted bug or direction has this name: src/mutants.rs lists them");
         return 2;
     }
-    let seed = |seed| (seed, directions(&Options::draw(seed, cfs_sim::run::seed::profile(seed))));
+    let seed =
+        |seed| (seed, directions(&Options::draw(seed, cfs_sim::run::setup::seed::profile(seed))));
     let seeds: Vec<Seed> = (1..=seeds_max).map(seed).collect();
     let (mut places, mut by_scenario) = (Vec::new(), 0);
     for (direction, mutant) in &hunted {

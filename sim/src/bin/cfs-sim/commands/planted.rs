@@ -5,8 +5,8 @@ use super::sweep::on_all_cores;
 use super::worker::{self, Line};
 use super::{mutants, replay, stored};
 use cfs_master::mutants::Mutant;
-use cfs_sim::run::options::Options;
-use cfs_sim::run::{scenario, seed};
+use cfs_sim::run::setup::options::Options;
+use cfs_sim::run::setup::{scenario, seed};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 

@@ -2,9 +2,10 @@
 //! failed run.
 
 use super::again;
-use cfs_sim::run::glimpse::{self, Column};
-use cfs_sim::run::options::{Options, Profile};
-use cfs_sim::run::{Finished, cpu_limit, execute, scenario as text};
+use cfs_sim::run::observers::glimpse::{self, Column};
+use cfs_sim::run::setup::options::{Options, Profile};
+use cfs_sim::run::setup::scenario as text;
+use cfs_sim::run::{Finished, cpu_limit, execute};
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Instant;

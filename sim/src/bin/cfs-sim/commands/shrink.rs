@@ -2,9 +2,9 @@
 //! of the schedule, then the beginning, then single faults and operations, then idle time.
 
 use super::worker::{Line, apart};
-use cfs_sim::run::options::Options;
-use cfs_sim::run::scenario;
-use cfs_sim::run::shrink::minimize;
+use cfs_sim::run::setup::options::Options;
+use cfs_sim::run::setup::scenario;
+use cfs_sim::run::setup::shrink::minimize;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 

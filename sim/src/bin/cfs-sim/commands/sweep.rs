@@ -1,11 +1,10 @@
 //! Runs many seeds on all cores, and prints their results.
 
-use super::again;
-use super::coverage;
 use super::worker::{self, Line};
-use cfs_sim::run::options::Profile;
+use super::{again, coverage};
 use cfs_sim::run::report::NOT_DETERMINISTIC;
-use cfs_sim::run::seed;
+use cfs_sim::run::setup::options::Profile;
+use cfs_sim::run::setup::seed;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;

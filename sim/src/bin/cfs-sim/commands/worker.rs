@@ -1,8 +1,9 @@
 //! Runs in a process of their own, which prints one line for its parent.
 
 use super::replay::{capsule, with};
-use cfs_sim::run::options::{Options, Profile};
-use cfs_sim::run::{cpu_limit, execute, seed};
+use cfs_sim::run::setup::options::{Options, Profile};
+use cfs_sim::run::setup::seed;
+use cfs_sim::run::{cpu_limit, execute};
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 

@@ -2,8 +2,8 @@
 
 use super::{DOWN_AFTER, Judged, REPORTED_WITHIN, Run, VOLUME};
 use crate::nodes::Kind;
-use crate::run::churn::Act;
-use crate::run::request::AUTH_KEY;
+use crate::run::clients::request::AUTH_KEY;
+use crate::run::setup::churn::Act;
 use cfs_master::model::Phase;
 use serde_json::json;
 use std::time::Duration;

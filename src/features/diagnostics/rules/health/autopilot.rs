@@ -3,7 +3,7 @@
 use super::{Case, Cases, Severity, Subject, Symptom};
 use crate::model::{Autopilot, Brake, Duty, DutyMode};
 use crate::plan::autopilot::{Progress, Status, explain};
-use crate::plan::waits::Reason;
+use crate::plan::moves::waits::Reason;
 use crate::view::health_code::Code;
 use crate::view::units::count;
 

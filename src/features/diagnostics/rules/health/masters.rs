@@ -3,7 +3,7 @@
 use super::{Case, Cases, Known, Masters, Severity, Symptom};
 use crate::features::diagnostics::rules::age;
 use crate::plan::cluster::Cluster;
-use crate::plan::safeguards::Disk;
+use crate::plan::cluster::safeguards::Disk;
 use crate::view::health_code::Code;
 use crate::view::units::size;
 use std::collections::BTreeMap;

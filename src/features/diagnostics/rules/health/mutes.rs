@@ -3,7 +3,7 @@
 use super::cases::{Case, Subject, Symptom};
 use crate::model::{Muted, PartitionKind, QuietKind};
 use crate::plan::cluster::Cluster;
-use crate::plan::maintenance::quiet;
+use crate::plan::cluster::maintenance::quiet;
 use crate::view::health_code::Code;
 
 /// More cases are not told apart. They are hidden while their number does not grow.

@@ -5,9 +5,9 @@ use crate::model::FindingKind;
 use crate::model::PartitionKind::{Data, Meta};
 use crate::model::own::overdue::Cause;
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::describe;
-use crate::plan::meta_partition::overrun;
-use crate::plan::{meta_scrub, overdue};
+use crate::plan::integrity::copies::describe;
+use crate::plan::integrity::{meta_scrub, overdue};
+use crate::plan::volumes::meta_partition::overrun;
 use crate::view::health_code::Code;
 use std::time::Duration;
 

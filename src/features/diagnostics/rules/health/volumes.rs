@@ -4,10 +4,10 @@ use super::{Case, Cases, Known, NEARLY_FULL_PERCENT, Severity, Symptom, volume_n
 use crate::limits::GIB;
 use crate::model::{PartitionKind, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
-use crate::plan::margin::Margins;
-use crate::plan::partition::Found;
-use crate::plan::volume::{Facts, used_bytes};
-use crate::plan::writes::{refuses_old_clients, takes_new_data};
+use crate::plan::placement::margin::Margins;
+use crate::plan::volumes::partition::Found;
+use crate::plan::volumes::volume::{Facts, used_bytes};
+use crate::plan::volumes::writes::{refuses_old_clients, takes_new_data};
 use crate::view::health_code::Code;
 use crate::wire::reply::abridged;
 

@@ -3,7 +3,7 @@
 use super::*;
 use crate::model::own::overdue::Restart;
 use crate::model::{Move, Overdue, PastMove};
-use crate::plan::overdue;
+use crate::plan::integrity::overdue;
 use crate::plan::world::choices::{Choices, all};
 use crate::plan::world::{World, data_addr};
 use std::collections::{BTreeMap, BTreeSet};

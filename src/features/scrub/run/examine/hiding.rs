@@ -3,8 +3,8 @@
 
 use super::Examiner;
 use crate::model::PastMove;
-use crate::plan::capability::MOVES;
-use crate::plan::copies::ended_within;
+use crate::plan::cluster::capability::MOVES;
+use crate::plan::integrity::copies::ended_within;
 
 /// Nodes have copied by then what a restored backup has missed. Extents that it lacks later were deleted.
 const CATCHES_UP_WITHIN_SECS: i64 = 3_600;

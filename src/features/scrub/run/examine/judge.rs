@@ -4,11 +4,11 @@ use super::{Differences, Examiner, Seen, is_same_page, lacking, starts};
 use crate::features::scrub::rules::blame::{self, Blame, Crcs, Evidence};
 use crate::features::scrub::rules::lists::Listed;
 use crate::features::scrub::run::restarts;
-use crate::master::compare::{Difference, crc_of};
-use crate::master::fresh::report_now;
+use crate::master::nodes::fresh::report_now;
+use crate::master::replicas::compare::{Difference, crc_of};
 use crate::model::{Damage, Finding, PartitionKind};
 use crate::mutants::mutant;
-use crate::plan::origins::Origins;
+use crate::plan::integrity::origins::Origins;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 

@@ -3,10 +3,10 @@
 use super::super::extents::{Listing, listed_extents};
 use super::{Survey, Target, bytes};
 use crate::limits;
-use crate::master::replica::on;
+use crate::master::replicas::replica::on;
 use crate::mutants::mutant;
 use crate::plan::moves::settling::CRC_AFTER;
-use crate::plan::waits::Reason;
+use crate::plan::moves::waits::Reason;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use std::time::Duration;

@@ -6,7 +6,7 @@ use super::target;
 use crate::autopilot::{Drains, Refusal};
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
-use crate::model::balance::{kind, status};
+use crate::model::cubefs::balance::{kind, status};
 use crate::model::{
     Actor, BalancePlan, Ending, MetaPartition, PartitionBalance, PartitionKind, PastMove,
     ReplicaBalance,

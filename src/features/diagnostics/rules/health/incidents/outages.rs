@@ -3,13 +3,13 @@
 
 use super::loss::{Loss, Remedy, with_nodes};
 use super::{APART_MAX, NAMED_MAX, Triage, agree, ctl};
-use crate::model::nodes::DEFAULT_RACK;
+use crate::model::cubefs::nodes::DEFAULT_RACK;
 use crate::model::{Brake, PartitionKind};
 use crate::plan::autopilot::{meets_fuse, record_of};
 use crate::plan::cluster::Cluster;
+use crate::plan::moves::waits::Reason;
 use crate::plan::placement::machine;
-use crate::plan::racks::Rack;
-use crate::plan::waits::Reason;
+use crate::plan::placement::racks::Rack;
 use crate::view::autopilot::down_secs;
 use crate::view::health_code::Code;
 use crate::view::units::age;

@@ -6,7 +6,7 @@ use crate::model::{
     PartitionKind, ReplicaDisk, Silence,
 };
 use crate::plan::autopilot::Obstacle;
-use crate::plan::data_partition::check_volume;
+use crate::plan::volumes::data_partition::check_volume;
 use crate::plan::world::{World, data_addr, data_heartbeat, meta_heartbeat};
 use crate::view::health_code::Code;
 use std::time::Duration;

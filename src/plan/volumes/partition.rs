@@ -1,0 +1,568 @@
+//! What data partitions and meta partitions have in common: replicas on hosts, one of which leads.
+//!
+//! A replica that has not reported to a new leader yet counts as its record says.
+
+use crate::cluster::replica_life::Life;
+use crate::cluster::reports::{
+    DataContents, DataTimes, MetaContents, MetaUsage, PartitionReports, Replica, Reports,
+};
+use crate::cluster::{Cluster, Moment};
+use crate::ids::{PartitionId, VolumeId};
+use crate::integrity::copies::is_complete;
+use crate::limits::{NODE_LOADS_WITHIN, NODE_REPLY_TIMEOUT};
+use crate::model::{
+    DataPartition, InternedList, MediaType, MetaPartition, PartitionKey, PartitionKind,
+    PartitionStatus,
+};
+use crate::mutants::mutant;
+use crate::placement::margin::{Margins, of_places, quorum};
+use crate::wire::peer::Peer;
+use imbl::OrdMap;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The record of a data partition or a meta partition.
+pub trait Partition: Sized + 'static {
+    const KIND: PartitionKind;
+    /// What a replica reports of what it holds.
+    type Contents: 'static;
+    /// What else is kept in memory about such a partition.
+    type More;
+
+    fn id(&self) -> PartitionId;
+    fn replica_num(&self) -> u8;
+    fn hosts(&self) -> &InternedList<String>;
+    fn peers(&self) -> &InternedList<Peer>;
+    /// Hosts and peers, to change them.
+    fn members_mut(&mut self) -> (&mut InternedList<String>, &mut InternedList<Peer>);
+    fn reported<'a>(&self, reports: &'a Reports) -> Option<&'a PartitionReports<Self>>;
+    fn reported_mut<'a>(&self, reports: &'a mut Reports) -> &'a mut PartitionReports<Self>;
+
+    fn key(&self) -> PartitionKey {
+        (Self::KIND, self.id())
+    }
+
+    /// What the replica on this node reported.
+    fn replica<'a>(&self, all: &'a Reports, addr: &str) -> Option<&'a Replica<Self::Contents>> {
+        self.reported(all)?.replica(addr)
+    }
+
+    /// What the replicas on its hosts reported. The report of one that has left is forgotten a moment
+    /// after the record has changed.
+    fn on_hosts<'a>(&self, all: &'a Reports) -> impl Iterator<Item = &'a Replica<Self::Contents>> {
+        let replicas = self.reported(all).map_or(&[][..], |reported| &reported.replicas);
+        replicas.iter().filter(|replica| self.has_host(&replica.addr))
+    }
+
+    /// A replica lies on this node.
+    fn has_host(&self, addr: &str) -> bool {
+        self.hosts().iter().any(|host| host == addr)
+    }
+
+    /// The node becomes a host.
+    fn add_host(&mut self, peer: &Peer) {
+        if !self.has_host(&peer.addr) {
+            let (hosts, peers) = self.members_mut();
+            hosts.push(peer.addr.clone());
+            if mutant!("a new replica is the first host") {
+                hosts.edit(|hosts| hosts.rotate_right(1));
+            }
+            peers.retain(|old| old.addr != peer.addr);
+            peers.push(peer.clone());
+        }
+    }
+
+    /// The node is no longer a host.
+    fn remove_host(&mut self, addr: &str) {
+        let (hosts, peers) = self.members_mut();
+        hosts.retain(|host| host != addr);
+        peers.retain(|peer| peer.addr != addr);
+    }
+}
+
+/// Both records have these fields by the same names.
+macro_rules! partition {
+    ($Record:ident, $kind:ident, $Contents:ident, $More:ident, $get:ident, $get_mut:ident) => {
+        impl Partition for $Record {
+            const KIND: PartitionKind = PartitionKind::$kind;
+            type Contents = $Contents;
+            type More = $More;
+
+            fn id(&self) -> PartitionId {
+                self.partition_id
+            }
+
+            fn replica_num(&self) -> u8 {
+                self.replica_num
+            }
+
+            fn hosts(&self) -> &InternedList<String> {
+                &self.hosts
+            }
+
+            fn peers(&self) -> &InternedList<Peer> {
+                &self.peers
+            }
+
+            fn members_mut(&mut self) -> (&mut InternedList<String>, &mut InternedList<Peer>) {
+                (&mut self.hosts, &mut self.peers)
+            }
+
+            fn reported<'a>(&self, reports: &'a Reports) -> Option<&'a PartitionReports<Self>> {
+                reports.$get(self.partition_id)
+            }
+
+            fn reported_mut<'a>(&self, reports: &'a mut Reports) -> &'a mut PartitionReports<Self> {
+                reports.$get_mut(self.partition_id)
+            }
+        }
+    };
+}
+
+partition!(DataPartition, Data, DataContents, DataTimes, data_partition, data_partition_mut);
+partition!(MetaPartition, Meta, MetaContents, MetaUsage, meta_partition, meta_partition_mut);
+
+/// A partition as clients and checks see it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Assessment {
+    pub status: PartitionStatus,
+    /// One per reported replica, in that order.
+    pub replicas: Vec<ReplicaState>,
+    /// Replicas on hosts that are known to live.
+    pub live: usize,
+    /// Replicas on hosts that a new leader has not heard of yet.
+    pub unknown: usize,
+    /// Address of the leader's node, when it is known and lives.
+    pub leader: Option<Arc<str>>,
+    /// The last meta partition of its volume lies on a full node, or holds more inodes than one
+    /// partition should.
+    pub wants_split: bool,
+}
+
+impl Assessment {
+    /// The replica on one of these hosts is unavailable.
+    pub fn has_unavailable(&self, hosts: &InternedList<String>) -> bool {
+        let mut bad = self.replicas.iter().filter(|r| r.status == PartitionStatus::UNAVAILABLE);
+        bad.any(|replica| hosts.iter().any(|host| **host == *replica.addr))
+    }
+}
+
+/// A replica as clients and checks see it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplicaState {
+    pub addr: Arc<str>,
+    pub life: Life,
+    pub status: PartitionStatus,
+    pub is_leader: bool,
+    /// Those reported and those that the master adds.
+    pub read_only_reasons: u32,
+}
+
+impl ReplicaState {
+    /// A dead replica is unavailable. One with an added reason is read-only.
+    pub(crate) fn of<C>(replica: &Replica<C>, life: Life, added_reasons: u32) -> Self {
+        let status = match replica.status {
+            _ if life == Life::Dead => PartitionStatus::UNAVAILABLE,
+            PartitionStatus::READ_WRITE if added_reasons != 0 => PartitionStatus::READ_ONLY,
+            status => status,
+        };
+        Self {
+            addr: replica.addr.clone(),
+            life,
+            status,
+            is_leader: replica.is_leader && life == Life::Live,
+            read_only_reasons: replica.read_only_reasons | added_reasons,
+        }
+    }
+}
+
+/// Whether the replica on `addr` lives. A [stuck](crate::cluster::stuck) one does not.
+pub fn life<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> Life {
+    match is_stuck(cluster, partition, addr) {
+        true => Life::Dead,
+        false => reported_life(cluster, partition, addr),
+    }
+}
+
+pub fn is_stuck<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
+    let probed = &cluster.reports.probed;
+    !probed.is_empty() && probed.stuck(partition.key(), addr).is_some()
+}
+
+/// Whether it lives by its node's word, which is enough for appends.
+pub fn reported_life<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> Life {
+    life_of::<P>(cluster, partition.replica(cluster.reports, addr), addr)
+}
+
+/// The same for a replica as it was reported.
+pub(crate) fn life_of<P: Partition>(
+    cluster: &Cluster<'_>,
+    replica: Option<&Replica<P::Contents>>,
+    addr: &str,
+) -> Life {
+    let Cluster { reports, rules, now, .. } = *cluster;
+    let (heard, liveness) = reports.heard(P::KIND, addr, now);
+    // Its node has been heard since, and did not report it any more.
+    let is_gone = |replica: &Replica<P::Contents>| {
+        // A report that lacks a new replica may have been under way when it was made.
+        let grace = if replica.assumed { NODE_REPLY_TIMEOUT } else { Duration::ZERO };
+        heard > Some(replica.heard_at() + grace)
+            && !mutant!("a replica that its node reports no more counts as live")
+    };
+    let timeout = match P::KIND {
+        PartitionKind::Data => rules.data_replica_timeout,
+        PartitionKind::Meta => rules.meta_replica_timeout,
+    };
+    let report = replica.map(|r| {
+        let is_available = r.status != PartitionStatus::UNAVAILABLE && !is_gone(r);
+        let silence = reports.lag.clock(now).saturating_sub(r.heard_at());
+        let is_excused = silence > timeout && reports.lag.excuses(addr, now);
+        (if is_excused { timeout } else { silence }, is_available)
+    });
+    Life::of(report, liveness, timeout)
+}
+
+/// The node is up, and its last report has a replica of the partition, in whatever state.
+pub fn is_reported<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
+    let (heard, liveness) = cluster.reports.heard(P::KIND, addr, cluster.now);
+    let replica = partition.replica(cluster.reports, addr).filter(|it| !it.assumed);
+    liveness.is_active() && replica.is_some_and(|it| Some(it.heard_at()) >= heard)
+}
+
+/// The replica is reported and not stuck, so it would take part in raft if its group had a quorum.
+pub fn runs_raft<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
+    is_reported(cluster, partition, addr) && !is_stuck(cluster, partition, addr)
+}
+
+/// The node is up and reports, but no replica of the partition.
+pub fn is_lost<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
+    cluster.reports.liveness(P::KIND, addr, cluster.now).is_active()
+        && life(cluster, partition, addr) == Life::Dead
+        && !is_reported(cluster, partition, addr)
+}
+
+/// The node has started so recently that it may not have loaded all its replicas.
+pub fn may_be_loading(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
+    let start = cluster.reports.newcomers.starts.get(&(kind, addr.to_owned()));
+    // A new leader has not seen the start. Only a data node reports it.
+    let reported = cluster.reports.data_node(addr).filter(|_| kind == PartitionKind::Data);
+    let is_recent = |secs: i64| secs.abs_diff(cluster.wall_secs) < NODE_LOADS_WITHIN.as_secs();
+    match start {
+        Some(it) => cluster.now < it.at + NODE_LOADS_WITHIN,
+        None => {
+            cluster.reports.age(cluster.now) < NODE_LOADS_WITHIN
+                && reported.is_some_and(|it| is_recent(it.start_time))
+        }
+    }
+}
+
+/// The first host whose replica is not live. A scrub skips its partition.
+pub fn host_down<'a>(cluster: &Cluster<'_>, dp: &'a DataPartition) -> Option<&'a str> {
+    lives(cluster, dp).find(|(_, life)| *life != Life::Live).map(|(host, _)| host)
+}
+
+/// The hosts in the order of the record, and whether their replicas live.
+pub fn lives<'a, 'c, P: Partition>(
+    cluster: &Cluster<'c>,
+    partition: &'a P,
+) -> impl Iterator<Item = (&'a str, Life)> + use<'a, 'c, P> {
+    let cluster = *cluster;
+    let reported = partition.reported(cluster.reports);
+    partition.hosts().iter().map(move |host| {
+        if is_stuck(&cluster, partition, host) {
+            return (host.as_str(), Life::Dead);
+        }
+        let replica = reported.and_then(|reported| reported.replica(host));
+        (host.as_str(), life_of::<P>(&cluster, replica, host))
+    })
+}
+
+/// Hosts whose replicas are known to live, in the order of the record.
+pub fn live_hosts<'a, P: Partition>(cluster: &Cluster<'_>, partition: &'a P) -> Vec<&'a str> {
+    let live = lives(cluster, partition).filter(|(_, life)| *life == Life::Live);
+    live.map(|(host, _)| host).collect()
+}
+
+/// How far apart the replicas on these hosts are in a number that they reported.
+pub fn spread<P: Partition>(
+    cluster: &Cluster<'_>,
+    partition: &P,
+    hosts: &[&str],
+    of: impl Fn(&P::Contents) -> u64,
+) -> u64 {
+    let replicas = hosts.iter().filter_map(|host| partition.replica(cluster.reports, host));
+    let told: Vec<u64> = replicas.map(|replica| of(&replica.contents)).collect();
+    told.iter().max().unwrap_or(&0) - told.iter().min().unwrap_or(&0)
+}
+
+/// A new leader has no heartbeat from some host yet, which does not mean that it is down.
+pub fn has_unheard_hosts<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> bool {
+    cluster.reports.may_await_nodes(cluster.now)
+        && lives(cluster, partition).any(|(_, life)| life == Life::Unknown)
+}
+
+/// How many hosts have a replica that lives, and how many a new leader has not heard of yet.
+pub(crate) fn count_hosts<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> (usize, usize) {
+    count(lives(cluster, partition).map(|(_, life)| life))
+}
+
+/// The same from what is known of the reported replicas.
+pub(crate) fn count_assessed<P: Partition>(
+    cluster: &Cluster<'_>,
+    partition: &P,
+    replicas: &[ReplicaState],
+) -> (usize, usize) {
+    count(partition.hosts().iter().map(|host| {
+        let replica = replicas.iter().find(|replica| *replica.addr == **host);
+        replica.map_or_else(|| life_of::<P>(cluster, None, host), |replica| replica.life)
+    }))
+}
+
+fn count(lives: impl Iterator<Item = Life>) -> (usize, usize) {
+    lives.fold((0, 0), |(live, unknown), life| match life {
+        Life::Live => (live + 1, unknown),
+        Life::Unknown => (live, unknown + 1),
+        Life::Dead => (live, unknown),
+    })
+}
+
+fn lives_on<P: Partition>(cluster: &Cluster<'_>, replica: &Replica<P::Contents>) -> bool {
+    life_of::<P>(cluster, Some(replica), &replica.addr) == Life::Live
+}
+
+/// The node of the leader, when it is known and lives.
+pub fn leader<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> Option<Arc<str>> {
+    // Only for these it has to be found out whether they live.
+    let mut leaders = partition.reported(cluster.reports)?.replicas.iter().filter(|r| r.is_leader);
+    leaders
+        .find(|r| partition.has_host(&r.addr) && lives_on::<P>(cluster, r))
+        .map(|r| r.addr.clone())
+}
+
+/// The raft members that the replica on `host` reported; `None`: none, or the record has changed.
+pub fn members<'a, P: Partition>(
+    reports: &'a Reports,
+    partition: &'a P,
+    host: &str,
+) -> Option<&'a InternedList<Peer>> {
+    partition.replica(reports, host)?.local_peers.list(partition.peers())
+}
+
+/// Does the replica on `host` count `addr` among the raft members? `None`: no such report after `since`.
+pub fn counts_since<P: Partition>(
+    reports: &Reports,
+    partition: &P,
+    host: &str,
+    addr: &str,
+    since: Duration,
+) -> Option<bool> {
+    let replica = partition.replica(reports, host).filter(|it| it.heard_at() > since)?;
+    Some(replica.local_peers.list(partition.peers())?.iter().any(|peer| peer.addr == addr))
+}
+
+/// No replica has been leader for `dpNoLeaderReportIntervalSec` or `mpNoLeaderReportIntervalSec`.
+pub fn lost_its_leader<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> bool {
+    let Cluster { reports, rules, now, .. } = *cluster;
+    let reported = partition.reported(reports);
+    let all_asked = reports.since() + reports.last_asked();
+    let last = reported.and_then(|p| p.leader_at().or(p.created_at)).unwrap_or(all_asked);
+    let after = match P::KIND {
+        PartitionKind::Data => rules.data_leader_lost_after,
+        PartitionKind::Meta => rules.meta_leader_lost_after,
+    };
+    leader(cluster, partition).is_none()
+        && now.saturating_sub(last) > after
+        && !has_unheard_hosts(cluster, partition)
+}
+
+/// All live replicas report that they refuse writes of clients with protocol version 0.
+pub fn forbids_proto_0<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> bool {
+    let replicas = partition.on_hosts(cluster.reports);
+    let mut live = replicas.filter(|r| lives_on::<P>(cluster, r)).peekable();
+    live.peek().is_some() && live.all(|r| r.forbids_proto_0)
+}
+
+/// What keeps a partition from being well, the worst of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trouble {
+    /// Too few replicas live to take writes.
+    NoMajority,
+    NoLeader,
+    /// It works with fewer replicas than it should have.
+    Short,
+}
+
+/// A partition that is not well.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Troubled {
+    pub id: PartitionId,
+    pub trouble: Trouble,
+    /// Replicas that do not live.
+    pub lacks: usize,
+    /// When the first of these was last heard. Those that are still reported do not tell when they failed.
+    pub since: Option<Duration>,
+}
+
+/// A host has no live replica, or the members of the raft group may be others than the hosts.
+fn is_doubtful<P: Partition>(reports: &Reports, partition: &P, seen: &Assessment) -> bool {
+    if mutant!("checks doubt no partition") {
+        return false;
+    }
+    let (hosts, peers) = (partition.hosts(), partition.peers());
+    let reported = partition.reported(reports).map_or(&[][..], |it| &it.replicas);
+    hosts.len() != usize::from(partition.replica_num())
+        || hosts.len() != seen.live + seen.unknown
+        || hosts.len() != peers.len()
+        || !peers.iter().all(|peer| partition.has_host(&peer.addr))
+        || reported.iter().any(|replica| replica.local_peers.are_others())
+}
+
+/// What the checks of volumes found last.
+pub type Found = OrdMap<(PartitionKind, VolumeId), Arc<Findings>>;
+
+/// Result of the five-second check of a volume's partitions, one list per kind of alarm.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Findings {
+    /// Another status or leader than at the last check.
+    pub changed: Vec<PartitionId>,
+    pub without_leader: Vec<PartitionId>,
+    /// The number of live replicas is not `ReplicaNum`, and no move explains it.
+    pub wrong_live_number: Vec<PartitionId>,
+    /// The number of hosts is not `ReplicaNum`.
+    pub wrong_host_number: Vec<PartitionId>,
+    /// Hosts whose replica is missing.
+    pub missing: Vec<(PartitionId, String)>,
+    /// Replicas on nodes that are not hosts; their reports are dropped.
+    pub strays: Vec<(PartitionId, String)>,
+    /// The failures that all these partitions survive.
+    pub margins: Margins,
+    pub troubled: Vec<Troubled>,
+    /// Troubled partitions with a host that is up and lacks its replica.
+    pub lost: Vec<PartitionId>,
+    /// How many partitions were checked.
+    pub checked: usize,
+    /// How many data partitions take writes, by medium.
+    pub writable: BTreeMap<MediaType, usize>,
+    /// How many partitions of either kind take clients' writes.
+    pub take_writes: usize,
+    /// The nodes that all writable data partitions lie on: appends need all hosts.
+    pub needed: Vec<String>,
+    /// All partitions of which record, raft group and nodes do not agree, and perhaps some more.
+    pub doubtful: Vec<PartitionId>,
+}
+
+impl Findings {
+    pub fn trouble_of(&self, id: PartitionId) -> Option<Troubled> {
+        let at = self.troubled.binary_search_by_key(&id, |it| it.id).ok()?;
+        Some(self.troubled[at])
+    }
+
+    /// Counts data partitions that take clients' writes, and that all lie on these nodes.
+    pub(crate) fn add_writable<'a>(
+        &mut self,
+        count: usize,
+        hosts: impl Iterator<Item = &'a String> + Clone,
+    ) {
+        if self.take_writes == 0 {
+            self.needed = hosts.cloned().collect();
+        } else if count > 0 {
+            self.needed.retain(|it| hosts.clone().any(|host| host == it));
+        }
+        self.take_writes += count;
+    }
+
+    /// Adds what is wrong with a partition, and drops reports of replicas on nodes that are not
+    /// hosts. `missing`: hosts whose replica is.
+    pub(crate) fn add<P: Partition>(
+        &mut self,
+        moment: &Moment,
+        reports: &mut Reports,
+        partition: &P,
+        seen: Assessment,
+        missing: &[&str],
+    ) {
+        let id = partition.id();
+        let wanted = usize::from(partition.replica_num());
+        self.checked += 1;
+        if seen.status == PartitionStatus::READ_WRITE && P::KIND == PartitionKind::Meta {
+            self.take_writes += 1;
+        }
+        if is_doubtful(reports, partition, &seen) {
+            self.doubtful.push(id);
+        }
+        let living = seen.live + seen.unknown;
+        let is_no_copy = |it: &&ReplicaState| {
+            it.life == Life::Live
+                && !is_complete(&moment.state, (P::KIND, id), &it.addr)
+                && partition.has_host(&it.addr)
+        };
+        let copies = living.saturating_sub(seen.replicas.iter().filter(is_no_copy).count());
+        let mut margins = Margins::of(&moment.view(reports), partition, copies);
+        // Only then does it matter which hosts have them.
+        if (2..partition.hosts().len()).contains(&copies) {
+            margins.zones = of_places(&moment.view(reports), partition, |it| it.zone);
+        }
+        self.margins = self.margins.min(margins);
+        let is_leaderless = lost_its_leader(&moment.view(reports), partition);
+        if is_leaderless {
+            self.without_leader.push(id);
+        }
+        let trouble = match living {
+            _ if !quorum(partition, living).holds() => Some(Trouble::NoMajority),
+            _ if is_leaderless => Some(Trouble::NoLeader),
+            _ if copies < wanted => Some(Trouble::Short),
+            _ => None,
+        };
+        if let Some(trouble) = trouble {
+            let reported = partition.reported(reports).map_or(&[][..], |it| &it.replicas);
+            let dead = reported.iter().zip(&seen.replicas).filter(|(_, it)| it.life == Life::Dead);
+            let silent =
+                dead.filter(|it| !is_reported(&moment.view(reports), partition, &it.1.addr));
+            let since = silent.map(|(replica, _)| replica.heard_at()).min();
+            let lacks = wanted.saturating_sub(copies);
+            self.troubled.push(Troubled { id, trouble, lacks, since });
+            let is_live = |host: &&String| {
+                seen.replicas.iter().any(|it| it.life == Life::Live && *it.addr == **host)
+            };
+            let mut others = partition.hosts().iter().filter(|host| !is_live(host));
+            if others.any(|host| is_lost(&moment.view(reports), partition, host)) {
+                self.lost.push(id);
+            }
+        }
+        // A move adds its replica first.
+        let is_moved = || moment.state.moves.contains_key(&(P::KIND, id));
+        if living != wanted && !(living == wanted + 1 && is_moved()) {
+            self.wrong_live_number.push(id);
+        }
+        if partition.hosts().len() != wanted {
+            self.wrong_host_number.push(id);
+        }
+        self.missing.extend(missing.iter().map(|host| (id, (*host).to_owned())));
+        let strays: Vec<&ReplicaState> =
+            seen.replicas.iter().filter(|r| !partition.has_host(&r.addr)).collect();
+
+        let now = Some((seen.status, seen.leader));
+        let known = partition.reported(reports);
+        let unchanged = known.is_some_and(|p| p.checked == now);
+        let nothing_was_missing = known.is_none_or(|p| p.missing.is_empty());
+        if unchanged && missing.is_empty() && strays.is_empty() && nothing_was_missing {
+            return;
+        }
+        let kept = partition.reported_mut(reports);
+        if !unchanged {
+            kept.checked = now;
+            self.changed.push(id);
+        }
+        kept.missing.retain(|(host, _)| missing.contains(&&**host));
+        for host in missing {
+            if !kept.missing.iter().any(|(known, _)| **known == **host) {
+                kept.missing.push(((*host).into(), moment.wall_secs));
+            }
+        }
+        for stray in strays {
+            kept.remove_replica(&stray.addr);
+            self.strays.push((id, stray.addr.to_string()));
+        }
+    }
+}
