@@ -93,11 +93,7 @@ enum Command {
     /// Generate a configuration file for a new master.
     Init(Init),
     /// Run a test cluster with fake storage nodes in one process, on loopback addresses.
-    #[command(disable_help_flag = true)]
-    Dev {
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-        arguments: Vec<String>,
-    },
+    Dev(dev::Arguments),
     /// Print a shell completion script.
     Completion { shell: clap_complete::Shell },
     /// Generate the man pages.
@@ -136,7 +132,7 @@ fn main() -> ExitCode {
     }
     let file = match &arguments.command {
         Some(Command::Init(init)) => return ended(init.run()),
-        Some(Command::Dev { arguments }) => return dev::main(arguments),
+        Some(Command::Dev(arguments)) => return dev::main(arguments),
         Some(Command::Completion { shell }) => {
             let name = env!("CARGO_PKG_NAME");
             let mut script = Vec::new();

@@ -22,13 +22,6 @@ use time::UtcOffset;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-const USAGE: &str = "\
-cfs-master dev [--dir DIR] [--net N]
-  --dir DIR   Keep the data in DIR (default: a temporary directory that is removed on exit)
-  --net N     Use the addresses 127.0.N.x (default: 7)
-Commands on standard input: `down ADDRESS` and `up ADDRESS` for storage nodes, `add` for another data node,
-`break ADDRESS PATH` for a disk, `stop N` and `start N` for masters, and `quit`.";
-
 const DATA_NODES: usize = 4;
 /// Data nodes that `add` can start.
 const SPARE_NODES: usize = 8;
@@ -44,43 +37,30 @@ const AUTH_KEY: &str = "fe01ce2a7fbac8fafaed7c982a04e229";
 const READY_WITHIN: Duration = Duration::from_secs(60);
 const WATCH_EVERY: Duration = Duration::from_secs(1);
 
-struct Arguments {
+const COMMANDS: &str = "\
+Commands on standard input: `down ADDRESS` and `up ADDRESS` for storage nodes, `add` for another data node,
+`break ADDRESS PATH` for a disk, `stop N` and `start N` for masters, and `quit`.";
+
+#[derive(clap::Args)]
+#[command(after_help = COMMANDS)]
+pub struct Arguments {
+    /// Keep the data in DIR, instead of a temporary directory that is removed on exit.
+    #[arg(long)]
     dir: Option<PathBuf>,
+    /// Use the addresses 127.0.N.x.
+    #[arg(long, value_name = "N", default_value_t = 7)]
     net: u8,
 }
 
-fn arguments(words: &[String]) -> Result<Arguments, String> {
-    let mut arguments = Arguments { dir: None, net: 7 };
-    let mut words = words.iter();
-    while let Some(word) = words.next() {
-        let mut value = || words.next().ok_or(format!("{word} needs a value"));
-        match word.as_str() {
-            "--dir" => arguments.dir = Some(value()?.into()),
-            "--net" => {
-                arguments.net = value()?.parse().map_err(|_| "--net takes a number up to 255")?
-            }
-            _ => return Err(USAGE.into()),
-        }
-    }
-    Ok(arguments)
-}
-
 /// Runs until it is told to quit, or gets a signal.
-pub fn main(words: &[String]) -> ExitCode {
-    let arguments = match arguments(words) {
-        Ok(arguments) => arguments,
-        Err(why) => {
-            eprintln!("{why}");
-            return ExitCode::from(2);
-        }
-    };
+pub fn main(arguments: &Arguments) -> ExitCode {
     let temporary = arguments.dir.is_none();
     let dir = arguments
         .dir
         .clone()
         .unwrap_or_else(|| std::env::temp_dir().join(format!("cfs-dev-{}", std::process::id())));
     let runtime = crate::runtime();
-    let outcome = runtime.block_on(run(&arguments, &dir));
+    let outcome = runtime.block_on(run(arguments, &dir));
     // Tasks that still hold a store end here.
     runtime.shutdown_timeout(Duration::from_secs(2));
     if temporary && let Err(error) = std::fs::remove_dir_all(&dir) {
@@ -320,7 +300,7 @@ impl Cluster {
             }
             (["start", _], Some(id)) => self.masters.start(id).await,
             ([], _) => Ok(()),
-            _ => Err(USAGE.into()),
+            _ => Err(COMMANDS.into()),
         };
         if let Err(why) = outcome {
             println!("{why}");
