@@ -1,14 +1,15 @@
 //! Reads a master's configuration file.
 
 use cfs_master::config::Config;
+use cfs_master::env::saved;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
 pub fn read_text(file: &Path) -> Result<String, String> {
     let name = file.display();
     let bytes = std::fs::read(file).map_err(|e| format!("{name}: {e}"))?;
-    String::from_utf8(bytes)
-        .map_err(|_| format!("{name}: expected UTF-8 text: convert the file to UTF-8"))
+    saved::text(&bytes)
+        .ok_or_else(|| format!("{name}: expected UTF-8 text: convert the file to UTF-8"))
 }
 
 /// Warnings go to standard error at once, since the log is not there yet.

@@ -2,17 +2,9 @@
 
 /// The text without a byte order mark, also from UTF-16, which PowerShell writes. `None`: it is no text.
 pub fn text(bytes: &[u8]) -> Option<String> {
-    let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = rest.as_chunks().0.iter().copied().map(unit).collect();
-        String::from_utf16(&units).ok()
-    };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes)?,
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes)?,
-        _ => String::from_utf8(bytes.to_vec()).ok()?,
-    };
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
     // Files that were joined have a mark each.
-    Some(text.replace('\u{feff}', ""))
+    (!is_malformed).then(|| text.replace('\u{feff}', ""))
 }
 
 #[cfg(test)]
