@@ -27,11 +27,14 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
     if let Some(retention) = retention {
         backups::keep(left, dp, retention, mv.transfer.bytes_copied);
     }
-    if let Some(heir) = stale_heir(state, dp)
-        && let Some(mut dp) = txn.data_partition(id).as_deref().cloned()
+    // A later replica on the same node is another copy.
+    if dp.stale_hosts().contains(&mv.from)
+        && let Some(mut changed) = txn.data_partition(id).as_deref().cloned()
+        && let Some(stale) = &mut changed.stale
     {
-        dp.stale.iter_mut().for_each(|it| it.hosts.push(heir.to_owned()));
-        txn.put(dp);
+        stale.hosts.retain(|host| *host != mv.from);
+        stale.hosts.extend(stale_heir(state, dp).map(str::to_owned));
+        txn.put(changed);
     }
     if state.scrubber().corrupt.0.contains_key(&id.0) {
         edit_scrub(txn, |it| it.corrupt.forget(id, &mv.from));

@@ -92,6 +92,11 @@ pub(crate) fn is_awaited(master: &Master, overdue: &Overdue, id: PartitionId) ->
     probes.causes.last_restart < overdue.last_restart || probes.queue.has((PartitionKind::Data, id))
 }
 
+/// The partitions that refuse appends until a scrub has proven their hidden replica.
+pub(crate) fn unproven(master: &Master) -> BTreeSet<PartitionId> {
+    master.live().probes.staleness.unproven.clone()
+}
+
 pub(crate) async fn round(master: &Master, term: Term) {
     let (moment, reports) = (master.moment(), master.reports());
     let (cluster, mut causes) = (moment.view(&reports), master.live().probes.causes.clone());

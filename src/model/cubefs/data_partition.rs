@@ -78,6 +78,8 @@ record! {
         hosts: Vec<String> = "hosts";
         /// The fence stops the appends that would bypass them, not the repairing flag.
         is_fenced: bool = "is-fenced";
+        /// The log of one of them may have forked, so catching up does not prove it.
+        may_be_forked: bool = "may-be-forked", unless std::ops::Not::not;
     }
 }
 
@@ -123,6 +125,10 @@ fn never_moved(mut partition: DataPartition) -> DataPartition {
 impl DataPartition {
     pub fn stale_hosts(&self) -> &[String] {
         self.stale.as_ref().map_or(&[], |it| &it.hosts)
+    }
+
+    pub fn may_hide_fork(&self) -> bool {
+        self.stale.as_ref().is_some_and(|it| it.may_be_forked && !it.hosts.is_empty())
     }
 
     /// Counts its hosts as regular replicas, as far as its volume wants them.

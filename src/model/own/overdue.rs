@@ -255,10 +255,10 @@ impl Overdue {
         Some(Due {
             cause: all.clone().map(|it| it.cause).max()?,
             restart: all.clone().map(|it| it.number).max()?,
-            // Equal CRCs can be stored beside stale bytes. A stale replica can lack an overwrite in any
+            // Equal CRCs can be stored beside stale bytes. A forked replica can lack an overwrite in any
             // extent, because an overwrite changes no listed time.
             deep: all.clone().any(|it| it.deep)
-                || !dp.stale_hosts().is_empty()
+                || dp.may_hide_fork()
                 || undated().any(|it| it.suggests_power_loss() && it.count(dp) > 1),
             at_risk_since: restarts().filter_map(|it| it.at_risk_since).min(),
             reads_without_crc: self.has_copy(dp.partition_id) || undated().next().is_some(),

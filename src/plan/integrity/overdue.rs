@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn the_scrub_of_a_stale_replica_reads_old_extents_too() {
+    fn the_scrub_of_a_forked_replica_reads_old_extents_too() {
         let (_, _, mut dp) = crate::world::World::with_data_partition(3);
         let nodes = dp.hosts.iter().cloned().collect();
         let restart =
@@ -221,6 +221,8 @@ mod tests {
         assert!(!overdue.due(&dp).unwrap().deep);
         let hosts = vec![dp.hosts[0].clone()];
         dp.stale = Some(Box::new(crate::model::Stale { hosts, ..Default::default() }));
+        assert!(!overdue.due(&dp).unwrap().deep, "it only lags");
+        dp.stale.as_mut().unwrap().may_be_forked = true;
         assert!(overdue.due(&dp).unwrap().deep);
     }
 }

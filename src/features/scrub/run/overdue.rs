@@ -53,12 +53,14 @@ struct Pass {
 }
 
 impl Pass {
-    /// Opens further partitions, first those with findings or a queued move. Adds those that owe nothing to `done`.
+    /// Opens further partitions, first the `urgent` ones and those with findings or a queued move.
+    /// Adds those that owe nothing to `done`.
     /// Returns whether all have been opened.
     fn fill(
         &mut self,
         state: &State,
         overdue: &Overdue,
+        urgent: &BTreeSet<PartitionId>,
         done: &mut RangeSet<u64>,
         looks: &mut usize,
     ) -> bool {
@@ -66,7 +68,7 @@ impl Pass {
             .moves
             .values()
             .filter(|it| (it.kind, it.phase) == (PartitionKind::Data, Phase::Waiting));
-        for id in state.damage.keys().chain(moving.map(|it| &it.partition)) {
+        for id in state.damage.keys().chain(moving.map(|it| &it.partition)).chain(urgent) {
             if state.data_partitions.get(id).is_some_and(|dp| overdue.due(dp).is_some())
                 && self.early.insert(*id)
             {
@@ -127,7 +129,8 @@ pub(super) async fn work(master: &Master) {
     master.comparisons.wide_mib.store(disk_mib, Ordering::Relaxed);
     while env.now() < until && !is_over && (looks > 0 || !pass.open.is_empty()) {
         let (state, began) = (master.state(), env.now());
-        let has_opened_all = pass.fill(&state, &overdue, &mut done, &mut looks);
+        let has_opened_all =
+            pass.fill(&state, &overdue, &probes::unproven(master), &mut done, &mut looks);
         let due = |id: &PartitionId| {
             let dp = state.data_partitions.get(id)?;
             let due = overdue.due(dp).filter(|_| !probes::is_awaited(master, &overdue, *id))?;

@@ -3,6 +3,7 @@
 //! A partition that hides a replica refuses appends. So a stuck replica stays in service while it misses only probes.
 
 use super::one::Outcome;
+use super::{AT_A_TIME, in_time};
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::Master;
@@ -17,6 +18,7 @@ use crate::plan::integrity::overdue;
 use crate::plan::moves::fence::is_needed_to_hide;
 use crate::plan::volumes::partition::Partition;
 use crate::state::State;
+use futures::stream::{self, StreamExt};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -24,10 +26,10 @@ use std::ops::RangeInclusive;
 pub(super) struct Staleness {
     /// The indexes that only probes have written, at the end of each log of which a replica lags or is down.
     probed: BTreeMap<PartitionId, RangeInclusive<u64>>,
-    /// The hosts to hide, until that is on record. `None`: no replica is stuck.
-    changes: BTreeMap<PartitionId, Option<Vec<String>>>,
+    /// What to hide, until that is on record. `None`: no replica is stuck.
+    changes: BTreeMap<PartitionId, Option<Stale>>,
     /// The partitions that hide a replica which is in step, because it [may have skipped](may_have_skipped) overwrites.
-    unproven: BTreeSet<PartitionId>,
+    pub unproven: BTreeSet<PartitionId>,
 }
 
 /// What is known of a partition's log before a probe.
@@ -73,13 +75,14 @@ impl Staleness {
 
     /// The partitions whose next probe may show a replica again.
     pub fn take_proven(&mut self, state: &State) -> Vec<PartitionId> {
-        if self.unproven.is_empty() {
-            return Vec::new();
-        }
         let overdue = &state.scrubber().overdue;
         let is_proven = |id: &PartitionId| {
             state.data_partitions.get(id).is_none_or(|dp| {
-                !dp.stale_hosts().iter().any(|host| may_have_skipped(state, overdue, dp, host))
+                !dp.may_hide_fork()
+                    || !dp
+                        .stale_hosts()
+                        .iter()
+                        .any(|host| may_have_skipped(state, overdue, dp, host))
             })
         };
         self.unproven.extract_if(.., is_proven).collect()
@@ -95,29 +98,30 @@ impl Staleness {
 }
 
 /// All other hosts may have lost the end of the log together, so this one can have entries that they lack.
-/// A later copy has its log from them.
-fn may_have_forked(state: &State, overdue: &Overdue, dp: &DataPartition, host: &str) -> bool {
+/// A copy that has been added since, or has replaced one of them, has its log from them.
+fn may_have_forked(state: &State, dp: &DataPartition, host: &str) -> bool {
     let others = || dp.hosts.iter().filter(|it| *it != host);
-    let is_copied_since = |host: &String, since: Option<i64>| {
-        let ended = state.past_moves.values().filter(|it| Some(it.ended) > since);
-        let mut moves = ended.map(|it| &it.last).chain(state.moves.get(&dp.key()).map(|it| &**it));
-        moves.any(|mv| (mv.kind, mv.partition) == dp.key() && mv.to.addr == *host)
+    let is_later_copy = |host: &String, restart: &Restart| {
+        let ended = state.past_moves.values().filter(|it| Some(it.ended) > restart.at_risk_since);
+        let moves = ended.map(|it| &it.last).chain(state.moves.get(&dp.key()).map(|it| &**it));
+        let mut copies =
+            moves.filter(|mv| (mv.kind, mv.partition) == dp.key() && mv.to.addr == *host);
+        copies.any(|mv| {
+            mv.from.is_empty() || dp.has_host(&mv.from) || restart.nodes.contains(&mv.from)
+        })
     };
     let has_others = |restart: &Restart| {
         others().any(|it| restart.nodes.contains(it))
-            && others()
-                .all(|it| restart.nodes.contains(it) || is_copied_since(it, restart.at_risk_since))
+            && others().all(|it| restart.nodes.contains(it) || is_later_copy(it, restart))
     };
-    overdue.restarts(dp.partition_id).filter(|it| it.is_observed).any(has_others)
+    let restarts = state.scrubber().overdue.restarts(dp.partition_id);
+    restarts.filter(|it| it.is_observed).any(has_others)
 }
 
 /// A replica whose log has forked gets a snapshot without data, as soon as the leader truncates its own log. It is
-/// then in step, and lacks all overwrites since the fork. Only a scrub can tell that it has missed none. If moves
-/// have replaced the restarted hosts, that is the scrub which their copies are owed.
+/// then in step, and lacks all overwrites since the fork. Only the owed scrub can tell that it has missed none.
 fn may_have_skipped(state: &State, overdue: &Overdue, dp: &DataPartition, host: &str) -> bool {
-    (may_have_forked(state, overdue, dp, host)
-        || overdue.has_copy(dp.partition_id)
-        || may_hold_only_version(state, dp, host))
+    (overdue.due(dp).is_some() || may_hold_only_version(state, dp, host))
         && !mutant!("a snapshot heals a forked log")
 }
 
@@ -125,17 +129,28 @@ fn may_have_skipped(state: &State, overdue: &Overdue, dp: &DataPartition, host: 
 pub(super) async fn take_leads(master: &Master, term: Term) {
     let state = master.state();
     let unproven = master.live().probes.staleness.unproven.clone();
-    for dp in unproven.iter().filter_map(|id| state.data_partitions.get(id)) {
-        take_lead_from_hidden(master, term, dp).await;
-    }
+    let take = |id| {
+        let dp = state.data_partitions.get(&id);
+        async move {
+            if let Some(dp) = dp {
+                in_time(master, take_lead_from_hidden(master, term, dp)).await;
+            }
+        }
+    };
+    stream::iter(unproven).for_each_concurrent(AT_A_TIME, take).await;
 }
 
 /// Takes in a probe that has found these hosts stale, and those in step.
 pub(super) fn note(master: &Master, dp: &DataPartition, stale: &[String], in_step: &[String]) {
     let state = master.state();
-    let overdue = || overdue::with_last_copies(&state, dp.partition_id);
+    let is_forked = |host: &String| {
+        (dp.may_hide_fork() && dp.stale_hosts().contains(host)) || may_have_forked(&state, dp, host)
+    };
     let is_unproven = |host: &String| {
-        dp.stale_hosts().contains(host) && may_have_skipped(&state, &overdue(), dp, host)
+        let overdue = || overdue::with_last_copies(&state, dp.partition_id);
+        dp.stale_hosts().contains(host)
+            && is_forked(host)
+            && may_have_skipped(&state, &overdue(), dp, host)
     };
     let (unproven, in_step): (Vec<String>, Vec<String>) =
         in_step.iter().cloned().partition(is_unproven);
@@ -145,9 +160,8 @@ pub(super) fn note(master: &Master, dp: &DataPartition, stale: &[String], in_ste
         reports.probed.suspect_mut(dp.key(), host).into_iter().for_each(|it| it.is_stale = true);
     }
     // The index of a forked log says nothing about what it has missed.
-    let lacks_overwrites = |host: &str, it: Stuck| {
-        it.is_stale || (it.sign != Sign::Stopped && may_have_forked(&state, &overdue(), dp, host))
-    };
+    let lacks_overwrites =
+        |host: &String, it: Stuck| it.is_stale || (it.sign != Sign::Stopped && is_forked(host));
     let is_to_hide = |host: &&String| match dp.stale_hosts().contains(host) {
         true => !in_step.contains(host),
         false => {
@@ -159,10 +173,14 @@ pub(super) fn note(master: &Master, dp: &DataPartition, stale: &[String], in_ste
         Some(_) => dp.hosts.iter().any(|it| !in_step.contains(it)),
         None => reports.probed.stuck_in(dp.key()).next().is_some(),
     };
-    let hosts = is_marked.then(|| Vec::from_iter(dp.hosts.iter().filter(is_to_hide).cloned()));
-    match hosts.as_ref() == dp.stale.as_ref().map(|it| &it.hosts) {
+    let mark = is_marked.then(|| {
+        let hosts = Vec::from_iter(dp.hosts.iter().filter(is_to_hide).cloned());
+        let may_be_forked = hosts.iter().any(is_forked);
+        Stale { hosts, may_be_forked, ..dp.stale.as_deref().cloned().unwrap_or_default() }
+    });
+    match mark.as_ref() == dp.stale.as_deref() {
         true => probes.staleness.changes.remove(&dp.partition_id),
-        false => probes.staleness.changes.insert(dp.partition_id, hosts),
+        false => probes.staleness.changes.insert(dp.partition_id, mark),
     };
 }
 
@@ -171,11 +189,10 @@ pub(super) async fn record(master: &Master) {
     for some in changes.chunks(limits::records_per_commit_max()) {
         let (moment, reports) = (master.moment(), master.reports());
         let committed = master.commit("stale replicas", |_, txn| {
-            for (id, hosts) in some {
+            for (id, mark) in some {
                 let Some(dp) = txn.data_partition(*id) else { continue };
                 let is_fenced = is_needed_to_hide(&moment.view(&reports), &dp);
-                let stale = |hosts| Box::new(Stale { hosts, is_fenced, ..Stale::default() });
-                let stale = hosts.clone().map(stale);
+                let stale = mark.clone().map(|mark| Box::new(Stale { is_fenced, ..mark }));
                 txn.put(DataPartition { stale, ..DataPartition::clone(&dp) });
             }
             Ok(())
@@ -183,8 +200,8 @@ pub(super) async fn record(master: &Master) {
         if let Err(why) = committed.await {
             return tracing::info!(%why, "failed to record stale replicas: will retry");
         }
-        for (id, hosts) in some {
-            if let Some(hosts) = hosts.as_ref().filter(|it| !it.is_empty()) {
+        for (id, mark) in some {
+            if let Some(Stale { hosts, .. }) = mark.as_ref().filter(|it| !it.hosts.is_empty()) {
                 tracing::warn!(
                     partition = id.0,
                     ?hosts,
@@ -192,7 +209,7 @@ pub(super) async fn record(master: &Master) {
                 );
             }
             let changes = &mut master.live().probes.staleness.changes;
-            if changes.get(id) == Some(hosts) {
+            if changes.get(id) == Some(mark) {
                 changes.remove(id);
             }
         }
