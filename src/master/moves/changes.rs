@@ -186,6 +186,7 @@ pub(crate) fn make(
         } else if let Some(earlier) = state.leftovers.get(&(key.0, key.1, left.addr.clone())) {
             left.force |= earlier.force;
             left.backup.clone_from(&earlier.backup);
+            left.extra.clone_from(&earlier.extra);
         }
         txn.put(left);
     }

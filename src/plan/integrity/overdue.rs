@@ -177,13 +177,17 @@ mod tests {
 
     #[test]
     fn a_skipped_partition_keeps_the_age_of_its_last_scrub() {
-        let ((world, dp), mut overdue) =
-            (partition(), Overdue { covered: 100, ..Overdue::default() });
+        let (mut world, dp) = partition();
+        let mut overdue = Overdue { covered: 100, ..Overdue::default() };
+        let mut oldest = |overdue: &Overdue| {
+            world.put(crate::model::Scrub { overdue: overdue.clone(), ..Default::default() });
+            oldest_scrub_secs(&world.state, 600)
+        };
         overdue.add_skipped(dp.partition_id, false, 500);
         overdue.covered = 500;
-        assert_eq!(oldest_scrub_secs(&world.state, 600), 500);
+        assert_eq!(oldest(&overdue), 500);
         overdue.settle(&overdue.candidates(), &overdue.clone());
-        assert_eq!(oldest_scrub_secs(&world.state, 600), 100);
+        assert_eq!(oldest(&overdue), 100);
     }
 
     #[test]

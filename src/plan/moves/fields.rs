@@ -209,3 +209,18 @@ fn cause_in(why: &str) -> Option<Cause> {
         _ => None,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_move_without_a_cause_is_judged_by_its_words() {
+        let why = "a replica is damaged".to_owned();
+        let mut mv = Move { task: crate::model::Task::Replace, why, ..Move::default() };
+        let cause = |mv: &Move| import(&DataPartition::default(), mv).origin.cause;
+        assert_eq!(cause(&mv), Some(Cause::Damaged));
+        mv.origin.cause = Some(Cause::NodeLost);
+        assert_eq!(cause(&mv), Some(Cause::NodeLost));
+    }
+}

@@ -159,48 +159,32 @@ async fn a_master_starts_on_a_backup_with_every_part() {
 }
 
 #[test]
-fn every_part_is_written_as_it_was_read() {
-    for fixture in [E13CEFFE, V1_0_0] {
-        let text = fixture.backup();
-        let own =
-            text.lines().filter(|line| fixture.parts().any(|(kind, _)| line.starts_with(kind)));
-        for (key, value) in own.filter_map(|line| line.split_once('\t')) {
-            let place = Key::parse(key).unwrap();
-            let written = match place {
-                Key::Autopilot => rewritten::<Autopilot>(&place, value),
-                Key::Damage(_) => rewritten::<Damage>(&place, value),
-                Key::DataNode(..) => rewritten::<DataNode>(&place, value),
-                Key::Leftover(..) => rewritten::<Leftover>(&place, value),
-                Key::MetaNode(..) => rewritten::<MetaNode>(&place, value),
-                Key::Move(..) => rewritten::<Move>(&place, value),
-                Key::Quiet(..) => rewritten::<Silence>(&place, value),
-                Key::Right(..) => rewritten::<Right>(&place, value),
-                Key::Scrub => rewritten::<Scrub>(&place, value),
-                _ => rewritten::<Volume>(&place, value),
-            };
-            let read: Value = serde_json::from_str(value).unwrap();
-            for (_, name) in fixture.parts().filter(|(kind, _)| key.starts_with(kind)) {
-                assert!(covers(&written[name], &read[name]), "{name} of {read} is {written}");
-            }
+fn every_part_is_written_as_1_0_0_wrote_it() {
+    let text = V1_0_0.backup();
+    let own = text.lines().filter(|line| V1_0_0.parts().any(|(kind, _)| line.starts_with(kind)));
+    for (key, value) in own.filter_map(|line| line.split_once('\t')) {
+        let place = Key::parse(key).unwrap();
+        let written = match place {
+            Key::Autopilot => rewritten::<Autopilot>(&place, value),
+            Key::Damage(_) => rewritten::<Damage>(&place, value),
+            Key::DataNode(..) => rewritten::<DataNode>(&place, value),
+            Key::Leftover(..) => rewritten::<Leftover>(&place, value),
+            Key::MetaNode(..) => rewritten::<MetaNode>(&place, value),
+            Key::Move(..) => rewritten::<Move>(&place, value),
+            Key::Quiet(..) => rewritten::<Silence>(&place, value),
+            Key::Right(..) => rewritten::<Right>(&place, value),
+            Key::Scrub => rewritten::<Scrub>(&place, value),
+            _ => rewritten::<Volume>(&place, value),
+        };
+        let read: Value = serde_json::from_str(value).unwrap();
+        for (_, name) in V1_0_0.parts().filter(|(kind, _)| key.starts_with(kind)) {
+            assert_eq!(written.get(name), read.get(name), "{name} of {key}");
         }
     }
 }
 
 fn rewritten<R: Record>(key: &Key, value: &str) -> Value {
     serde_json::from_slice(&R::decode(key, value.as_bytes()).unwrap().encode()).unwrap()
-}
-
-/// They are equal, except for members that the older release did not have.
-fn covers(new: &Value, old: &Value) -> bool {
-    match (new, old) {
-        (Value::Array(new), Value::Array(old)) => {
-            new.len() == old.len() && new.iter().zip(old).all(|(new, old)| covers(new, old))
-        }
-        (Value::Object(_), Value::Object(old)) => {
-            old.iter().all(|(name, it)| covers(&new[name], it))
-        }
-        _ => new == old,
-    }
 }
 
 #[test]

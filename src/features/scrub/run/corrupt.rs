@@ -1,5 +1,5 @@
 //! Finds extents whose replicas agree with each other but not with their CRCs, and ends known corruption
-//! (`plan::corrupt`) once it is overwritten or deleted.
+//! (`model::own::corrupt`) once it is overwritten or deleted.
 
 use super::change;
 use super::examine::Examiner;

@@ -85,6 +85,9 @@ mod tests {
 
     #[test]
     fn a_name_stays_one_word_of_the_command() {
+        for code in Code::ALL {
+            assert!(!command(*code, Case::disk("h:1", "/d")).contains(&String::new()), "{code}");
+        }
         let partition = Case::partition((PartitionKind::Meta, PartitionId(7)), VolumeId(1));
         assert_eq!(command(Code::PartitionNoLeader, partition), ["why", "meta-partition", "7"]);
         assert_eq!(command(Code::VolumeFull, Case::volume("a b")), ["why", "volume", "a b"]);
