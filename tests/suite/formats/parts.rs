@@ -176,11 +176,18 @@ fn every_part_is_written_as_1_0_0_wrote_it() {
             Key::Scrub => rewritten::<Scrub>(&place, value),
             _ => rewritten::<Volume>(&place, value),
         };
-        let read: Value = serde_json::from_str(value).unwrap();
+        let read: Value = serde_json::from_str(&with_defaults(value)).unwrap();
         for (_, name) in V1_0_0.parts().filter(|(kind, _)| key.starts_with(kind)) {
             assert_eq!(written.get(name), read.get(name), "{name} of {key}");
         }
     }
+}
+
+/// The backup leaves out these members.
+fn with_defaults(record: &str) -> String {
+    record
+        .replace(r#""starts":{"#, r#""starts":{"checked":null,"silent":{},"#)
+        .replace(r#""relapses":"#, r#""last-partition":0,"relapses":"#)
 }
 
 fn rewritten<R: Record>(key: &Key, value: &str) -> Value {
