@@ -247,8 +247,6 @@ const UPGRADES: &[Mutant] = &[
     Mutant { name: "v3.5.3's unfinished deletion is forgotten", caught_by: "T4" },
     Mutant { name: "an old replica that has left is awaited", caught_by: "T4 or T6" },
     Mutant { name: "a Go master stores a removal at once", caught_by: "T4 or T6" },
-    Mutant { name: "what an older release wrote counts as damage", caught_by: "L1" },
-    Mutant { name: "messages of an older release are ignored", caught_by: "L1" },
 ];
 
 const DISASTERS: &[Mutant] = &[

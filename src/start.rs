@@ -97,7 +97,7 @@ pub(crate) async fn consensus(mut env: Env, mut config: Config) -> Result<Consen
     let store = watched("storeDir", &config.store_dir, env.storage.open(&config.store_dir).await?);
     let (machine, published) = Machine::load_in_parallel(store, &*env.tasks)?;
     let version = published.get().group_version();
-    if version > limits::GROUP_VERSION {
+    if version > cfs_master_base::version::supported() {
         return Err(StartError::TooOld { version });
     }
     let log_store =

@@ -1,4 +1,4 @@
-//! The highest group version that this master supports. The simulation lowers it for some masters.
+//! The highest group version that this master supports. The simulation raises it, to try upgrades.
 
 use crate::limits::GROUP_VERSION;
 

@@ -24,10 +24,9 @@ pub(super) async fn update(master: &Master, evidence: Evidence<'_>) -> Result<()
     let (state, after, wall) = (master.state(), evidence.after, master.env.wall().secs());
     // No partition has known only verified moves.
     let version = GroupVersion {
-        version: limits::GROUP_VERSION,
         since: wall,
         last_data_partition: u64::MAX,
-        ..Default::default()
+        ..state.version.as_deref().cloned().unwrap_or_default()
     };
     replace(master, &state.version, [version]).await?;
     replace(master, &state.cluster, [after.settings.clone()]).await?;

@@ -42,6 +42,7 @@ use crate::master::volumes::usage_limits::record_all_limits;
 use crate::model::{Autopilot, ClusterValue, Duty, DutyMode};
 use crate::mutants::mutant;
 use crate::raft::Role;
+use crate::state::migrations;
 use crate::wire::reply::ApiError;
 use futures::future::BoxFuture;
 use std::sync::Arc;
@@ -58,7 +59,7 @@ pub const REPAIRING_CHECK_INTERVAL: Duration = Duration::from_secs(300);
 const MOVED_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval of releasing the backups of removed replicas.
 const BACKUPS_INTERVAL: Duration = Duration::from_secs(30);
-/// Interval of asking the masters for their versions while the group's is lower.
+/// Interval of asking the masters for their versions.
 const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Disks and nodes that are being decommissioned are checked this often.
 pub const DISKS_LOOK_INTERVAL: Duration = Duration::from_secs(2);
@@ -295,7 +296,7 @@ impl LeaderTasks {
         master.env.tasks.spawn_apart("old reports", Box::pin(async move { drop(before) }));
         master.cached.clear();
         *master.pacer.lock() = Default::default();
-        if let Err(why) = master.found_cluster().await {
+        if let Err(why) = master.prepare_store().await {
             tracing::warn!(term = role.term.0, %why, "leader failed to initialize the cluster metadata: will retry");
             return None;
         }
@@ -363,6 +364,20 @@ impl LeaderTasks {
 }
 
 impl Master {
+    /// Commits what must be stored before a leader serves.
+    async fn prepare_store(&self) -> Result<(), ApiError> {
+        self.found_cluster().await?;
+        while migrations::are_pending(&self.state()) {
+            let wall_secs = self.env.wall().secs();
+            let migrated = self.commit("migration", |state, txn| {
+                migrations::advance(state, txn, wall_secs);
+                Ok(())
+            });
+            migrated.await?;
+        }
+        Ok(())
+    }
+
     /// Writes the cluster record and the root user of a new cluster, and protects any that is not yet.
     async fn found_cluster(&self) -> Result<(), ApiError> {
         let name = self.config.cluster_name.clone();

@@ -48,7 +48,7 @@ use drains::{disks, meta_nodes, nodes};
 use crate::master::moves::ask::{ask_leftover, ask_nodes, expel_leftover};
 use crate::master::moves::begin::begin_moves;
 use crate::master::moves::changes::{change_move, end_leftover};
-use crate::master::moves::import::{adopt_decommissions, import_moves};
+use crate::master::moves::import::adopt_decommissions;
 use crate::master::replicas::cleanup::still_leads;
 use crate::plan::moves::waits::Reason;
 pub use disks::DiskDecommission;
@@ -119,7 +119,6 @@ fn decide<T>(master: &Master, term: Term, decision: impl FnOnce(&mut Decisions<'
 
 /// The executor: runs as long as this master leads in `term`.
 pub(crate) async fn carry_out_moves(master: Arc<Master>, term: Term) {
-    import_moves(&master, term).await;
     adopt_decommissions(&master, term).await;
     let mut busy: BTreeSet<Job> = BTreeSet::new();
     let mut running = FuturesUnordered::new();

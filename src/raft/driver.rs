@@ -419,9 +419,6 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         {
             return;
         }
-        if mutant!("messages of an older release are ignored") && envelope.digest.is_none() {
-            return;
-        }
         if self.membership.knows(from, envelope.from_incarnation) {
             self.heard.insert(from, self.env.now());
             self.compare_with(from, &envelope);

@@ -41,7 +41,7 @@ pub struct Identity {
     pub outsiders: Outsiders,
     /// Raised before any message of the term is sent; 0 until the driver runs.
     pub term: AtomicU64,
-    /// The group version that a new member must support; 0: any.
+    /// The group version that a new member must support.
     pub version_needed: AtomicU32,
 }
 
@@ -59,7 +59,7 @@ impl Identity {
             is_outside: AtomicBool::new(false),
             outsiders: Outsiders::default(),
             term: AtomicU64::new(0),
-            version_needed: AtomicU32::new(limits::GROUP_VERSION),
+            version_needed: AtomicU32::new(cfs_master_base::version::supported()),
         }
     }
 

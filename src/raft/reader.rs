@@ -248,7 +248,6 @@ impl Link {
         write_frame(env, &mut self.stream, &Frame::Hello(hello)).await.ok()
     }
 
-    /// An older release names no term, and so confirms nothing.
     async fn confirms(&mut self, env: &Env, term: u64) -> Option<()> {
         let deadline = env.now() + limits::RAFT_IDLE_TIMEOUT;
         let Frame::HelloReply(reply) = read_frame(env, &mut self.stream, deadline).await.ok()?

@@ -120,7 +120,7 @@ pub struct UnreadableValue {
 impl Contents {
     /// What all masters can read. Nothing of a later version may be stored.
     pub fn group_version(&self) -> u32 {
-        self.version.as_ref().map_or(GroupVersion::FIRST, |it| it.version)
+        self.version.as_ref().map_or(0, |it| it.version).max(GroupVersion::LOWEST)
     }
 
     /// The scrubber's record, or its defaults.
@@ -147,11 +147,6 @@ impl Contents {
             );
             is_safeguard.then(|| (key.to_owned(), bad.reason.clone()))
         })
-    }
-
-    /// Replicas can be moved with verification, and scrubbed.
-    pub fn verifies(&self) -> bool {
-        self.group_version() >= GroupVersion::VERIFIED_MOVES
     }
 
     /// What becomes of a request without the right to it, unless a master's configuration says otherwise.

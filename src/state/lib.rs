@@ -20,6 +20,7 @@ mod index;
 pub mod invariants;
 mod load;
 mod merged;
+pub mod migrations;
 mod seal;
 mod stamps;
 mod tables;

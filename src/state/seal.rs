@@ -3,7 +3,6 @@
 
 use super::{State, digest};
 use crate::model::key;
-use crate::mutants::mutant;
 
 impl State {
     /// What is stored beside the records under [`key::SEAL`].
@@ -23,12 +22,11 @@ impl State {
     /// They do not fit each other.
     pub fn check_seal(&self) -> Result<(), String> {
         let Some(stored) = self.seal.as_deref().map(String::from_utf8_lossy) else { return Ok(()) };
-        // A release without seals has written to the store since.
+        // Format 1 has no seals, and a master of it has written to the store since.
         let outdated = stored
             .split_once(':')
             .and_then(|(index, _)| index.parse().ok())
-            .is_some_and(|index: u64| index < self.applied.0)
-            && !mutant!("what an older release wrote counts as damage");
+            .is_some_and(|index: u64| index < self.applied.0);
         // The first seals were of the records alone.
         if outdated || stored == self.seal() || stored == self.seal_of(self.digest) {
             return Ok(());

@@ -1,26 +1,16 @@
 //! R13: every voter can read what the group stores.
 
 use super::Violation;
-use cfs_master::model::Phase;
 use cfs_master::state::State;
 
 /// `oldest`: the lowest version that the program of a voter supports.
 pub fn check(state: &State, oldest: u32) -> Result<(), Violation> {
     super::ran("versions");
-    let moves = || state.moves.values();
-    let is_verified = |phase| matches!(phase, Phase::Priming | Phase::Verifying);
-    let stored = if oldest < state.group_version() {
-        "a higher version"
-    } else if oldest < 3 && moves().any(|it| is_verified(it.phase)) {
-        "a verified move"
-    } else if oldest < 3 && !state.damage.is_empty() {
-        "a finding"
-    } else if oldest < 4 && moves().any(|it| it.duty.is_some()) {
-        "a move of the autopilot"
-    } else {
+    let version = state.group_version();
+    if oldest >= version {
         return Ok(());
-    };
-    let text = format!("a master of version {oldest} votes in a group that stores {stored}");
+    }
+    let text = format!("a master of version {oldest} votes in a group of version {version}");
     Err(Violation::new("R13", text))
 }
 
@@ -30,7 +20,7 @@ mod tests {
 
     #[test]
     fn a_voter_is_not_older_than_its_group() {
-        assert!(check(&State::new(), 2).is_ok());
-        assert!(check(&State::new(), 1).is_err());
+        assert!(check(&State::new(), 4).is_ok());
+        assert!(check(&State::new(), 3).is_err());
     }
 }

@@ -107,13 +107,11 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
         // Elsewhere the volume gets new partitions.
         OnlyWritable => unless(state.settings.disable_auto_allocate, 2 * 210),
         Paused => given(mv.is_some_and(|it| is_paused(it))),
-        Upgrade => given(!state.verifies()),
         OnlyVersion { .. } => given(is_damaged),
         DutyNotOn { duty, mode } => given(record.mode(*duty) == *mode),
         LeftoverNodeDown => given(is_down(node)),
         DutyHeld { brake, .. } | NodeHeld { brake, .. } => match brake {
             Brake::Hold => given(record.hold.is_some()),
-            Brake::Upgrade => given(state.group_version() < GROUP_VERSION),
             Brake::Restore => given(state.restored.is_some() || state.survey.is_some()),
             Brake::NewLeader => Truth::Timer(OUTDATED_FOR),
             // A planned restart holds for ten minutes.

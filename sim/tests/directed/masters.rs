@@ -91,7 +91,7 @@ fn the_version_does_not_rise_while_an_older_master_is_being_added() {
     // The leader tries every 5 s, and one of these additions is in flight then.
     for delay in 0..50 {
         added += world::run(1, move |world| async move {
-            let conditions = vec![Condition::OldVersion(GROUP_VERSION - 1)];
+            let conditions = vec![Condition::Upgrade];
             let cluster = Cluster::new(world.clone(), &Options { conditions, ..Options::calm() });
             cluster.start_all();
             for n in 0..2 {
@@ -110,7 +110,7 @@ fn the_version_does_not_rise_while_an_older_master_is_being_added() {
             reply(&cluster, &env, &format!("/raftNode/add?id={id}&addr={addr}")).await;
             world.sleep(SEC * 20).await;
             let votes = upgraded.raft().membership().voters().any(|it| it == id);
-            let is_raised = upgraded.state().group_version() == GROUP_VERSION;
+            let is_raised = upgraded.state().group_version() > GROUP_VERSION;
             assert!(!(votes && is_raised), "an older master votes after a delay of {delay}");
             u32::from(votes)
         });

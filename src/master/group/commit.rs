@@ -85,7 +85,7 @@ impl Master {
         committed.await
     }
 
-    /// Changes the autopilot's record. Nothing is stored while a master may lack that record.
+    /// Changes the autopilot's record.
     pub(crate) async fn edit_autopilot(
         &self,
         actor: &str,
@@ -95,7 +95,7 @@ impl Master {
             let stored = txn.read::<Autopilot>(&Key::Autopilot.to_string()).unwrap_or_default();
             let mut record = Autopilot::clone(&stored);
             edit(&mut record);
-            (txn.base().group_version() >= GroupVersion::AUTOPILOT).then_some(record)
+            Some(record)
         });
         edited.await
     }

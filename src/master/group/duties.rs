@@ -27,9 +27,8 @@ fn lacks_deep_scrubs(record: Option<&Scrub>) -> bool {
 }
 
 fn is_due(master: &Master, state: &State) -> bool {
-    state.group_version() >= GroupVersion::AUTOPILOT
-        && (!lacking_duties(master, state, state.autopilot.as_deref()).is_empty()
-            || lacks_deep_scrubs(state.scrub.as_deref()))
+    !lacking_duties(master, state, state.autopilot.as_deref()).is_empty()
+        || lacks_deep_scrubs(state.scrub.as_deref())
 }
 
 pub(crate) async fn turn_on_defaults(master: &Master) {

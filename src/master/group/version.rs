@@ -2,10 +2,8 @@
 
 use crate::ids::MasterId;
 use crate::master::Master;
-use crate::model::{Counter, GroupVersion, Key};
+use crate::model::{GroupVersion, Key};
 use crate::mutants::mutant;
-use crate::plan::moves::UPGRADE_FIRST;
-use crate::state::State;
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
 use std::collections::BTreeMap;
@@ -20,21 +18,16 @@ impl OldMasters {
     }
 }
 
-/// Refuses what would store something that a master of version 2 misreads.
-pub(crate) fn require_verification(state: &State) -> Result<(), ApiError> {
-    state.verifies().then_some(()).ok_or_else(|| ApiError::internal(UPGRADE_FIRST))
-}
-
-/// The highest version that a master supports. Programs from before versions name none.
+/// The highest version that a master supports.
 async fn supported_by(master: &Master, addr: &str) -> std::io::Result<u32> {
-    Ok(master.raft().version_of(addr).await?.unwrap_or(GroupVersion::FIRST))
+    Ok(master.raft().version_of(addr).await?.unwrap_or_default())
 }
 
 /// Asks all members, learners too. One that does not answer keeps the version where it is. They are asked
 /// after that as well: a master can be started with an older program at any time.
 pub(crate) async fn raise_version(master: &Master) {
     let needed = master.state().group_version();
-    master.raft().require_version(if needed > GroupVersion::FIRST { needed } else { 0 });
+    master.raft().require_version(needed);
     let own = cfs_master_base::version::supported();
     let is_raised = needed >= own;
     let members =
@@ -59,19 +52,15 @@ pub(crate) async fn raise_version(master: &Master) {
     if !mutant!("a raised version is required too late") {
         master.raft().require_version(own);
     }
-    let since = master.env.wall().secs();
-    let raised = master.commit("raise version", |state, txn| {
+    let raised = master.commit("raise version", |_, txn| {
         // A master that is being added has been judged by the old version.
         let is_changing =
             master.raft().is_changing() && !mutant!("the version rises during an addition");
         if is_changing || members() != asked {
             return Err(ApiError::internal("the set of masters has changed"));
         }
-        let last_data_partition = state.counter(Counter::DataPartition);
-        let first = || GroupVersion { since, last_data_partition, ..GroupVersion::default() };
-        let before = txn.read::<GroupVersion>(&Key::GroupVersion.to_string());
-        let before = before.map_or_else(first, |it| GroupVersion::clone(&it));
-        txn.put(GroupVersion { version: own, ..before });
+        let before = txn.read::<GroupVersion>(&Key::GroupVersion.to_string()).unwrap_or_default();
+        txn.put(GroupVersion { version: own, ..GroupVersion::clone(&before) });
         Ok(())
     });
     if raised.await.is_ok() {

@@ -19,7 +19,7 @@ pub(crate) fn edit_scrub(txn: &mut Txn, edit: impl FnOnce(&mut Scrub)) {
     let before = txn.read::<Scrub>(&Key::Scrub.to_string()).unwrap_or_default();
     let mut scrub = Scrub::clone(&before);
     edit(&mut scrub);
-    if scrub != *before && txn.base().verifies() {
+    if scrub != *before {
         txn.put(scrub);
     }
 }

@@ -1,6 +1,6 @@
 //! Decommissions replicas of data partitions on request.
 
-use super::import::read_move;
+use super::displace::read_move;
 use super::replicas::commit_request;
 use super::requests::{Requests, put_derived};
 use crate::ids::{PartitionId, Term};

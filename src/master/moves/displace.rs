@@ -1,7 +1,6 @@
 //! Lets a request take the place of a queued move (`plan::moves::precedence`), within a transaction.
 
 use super::changes::remember;
-use super::import::read_move;
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, Displaced, Ending, Key, Move, PartitionKind};
 use crate::plan::moves::drain::disk;
@@ -20,6 +19,11 @@ pub(super) struct Claim<'a> {
 
 fn key(id: PartitionId) -> String {
     Key::Move(PartitionKind::Data, id).to_string()
+}
+
+/// The move of a data partition.
+pub(super) fn read_move(txn: &mut Txn, id: PartitionId) -> Option<Move> {
+    txn.read::<Move>(&key(id)).as_deref().cloned()
 }
 
 /// Runs `request` as if a move that yields to it were not there. That stays if the request starts none.
@@ -78,7 +82,7 @@ pub(crate) fn cancel(
 ) -> bool {
     let mut has_any = false;
     for (first, displaced) in precedence::all_displaced(state).filter(|(_, it)| meant(it)) {
-        let Some(mut first) = txn.read::<Move>(&key(first.partition)).as_deref().cloned() else {
+        let Some(mut first) = read_move(txn, first.partition) else {
             continue;
         };
         let number = displaced.mv.number;

@@ -1,5 +1,4 @@
-//! Decommissions that other masters have stored: a new leader creates the moves that those of v3.5.3 lack, and
-//! completes the moves of earlier releases.
+//! Decommissions that a Go master has stored: a new leader creates their moves.
 
 use super::replicas::{asked, start, stray};
 use crate::ids::{PartitionId, Term};
@@ -23,35 +22,6 @@ enum Adopted {
     Move(Box<Move>),
     /// The decommission is over: its fields are reset.
     Over,
-}
-
-/// Reads the move of a data partition for a request, which may come before [`import_moves`] has reached it.
-pub(super) fn read_move(txn: &mut Txn, id: PartitionId) -> Option<Move> {
-    let mv = txn.read::<Move>(&Key::Move(PartitionKind::Data, id).to_string())?;
-    Some(txn.data_partition(id).map_or_else(|| Move::clone(&mv), |dp| fields::import(&dp, &mv)))
-}
-
-/// Brings every move up to date with its partition's fields. No move may take a step before that.
-pub(crate) async fn import_moves(master: &Master, term: Term) {
-    let is_outdated = |state: &State, mv: &Move| {
-        let dp =
-            state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data);
-        dp.is_some_and(|dp| fields::import(dp, mv) != *mv)
-    };
-    let has_work = |state: &State| state.moves.values().any(|mv| is_outdated(state, mv));
-    while master.ready_term() == Some(term) && has_work(&master.state()) {
-        let done = master.commit("import moves", |state, txn| {
-            let outdated = state.moves.values().filter(|mv| is_outdated(state, mv));
-            for mv in outdated.take(limits::records_per_commit_max()) {
-                read_move(txn, mv.partition).into_iter().for_each(|it| txn.put(it));
-            }
-            Ok(())
-        });
-        if let Err(why) = done.await {
-            tracing::info!(%why, "failed to import the moves of an earlier release: will retry");
-            master.env.sleep(limits::MOVES_REST).await;
-        }
-    }
 }
 
 /// Creates a move for every decommission under way.
@@ -154,25 +124,23 @@ fn adopt(state: &State, dp: &DataPartition, wall: i64, term: Term) -> Option<Ado
         false => Phase::Waiting,
     };
     let from = if adds { String::new() } else { dp.decommission_src_addr.to_string() };
-    Some(Adopted::Move(Box::new(fields::import(
-        dp,
-        &Move {
-            task,
-            phase,
-            failures: dp.decommission_retry.try_into().unwrap_or(0),
-            error: dp.decommission_error_message.to_string(),
-            from_id: node(&from).map(|node| node.id).unwrap_or_default(),
-            from,
-            to_given: dp.decommission_dst_addr_specify,
-            to,
-            to_set: dp.decommission_dst_node_set,
-            raft_force: dp.decommission_raft_force,
-            weight: dp.decommission_weight,
-            why: "inherited from another master".into(),
-            doubtful: true,
-            ..asked(dp, &Actor::GoMaster, wall, term)
-        },
-    ))))
+    let mv = Move {
+        task,
+        phase,
+        failures: dp.decommission_retry.try_into().unwrap_or(0),
+        error: dp.decommission_error_message.to_string(),
+        from_id: node(&from).map(|node| node.id).unwrap_or_default(),
+        from,
+        to_given: dp.decommission_dst_addr_specify,
+        to,
+        to_set: dp.decommission_dst_node_set,
+        raft_force: dp.decommission_raft_force,
+        weight: dp.decommission_weight,
+        why: "inherited from another master".into(),
+        doubtful: true,
+        ..asked(dp, &Actor::GoMaster, wall, term)
+    };
+    Some(Adopted::Move(Box::new(mv.with_fields_of(dp))))
 }
 
 #[cfg(test)]

@@ -7,7 +7,6 @@ use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::marks::Branch;
 use crate::master::Master;
-use crate::master::group::version::require_verification;
 use crate::master::replicas::cleanup::still_leads;
 use crate::model::{
     Actor, DataPartition, DecommissionStatus, Key, Leftover, Move, PartitionKind, Phase,
@@ -156,7 +155,6 @@ fn start_adding(
     to: &str,
 ) -> Result<(), ApiError> {
     let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-    require_verification(it.cluster.state)?;
     allowed::may_gain(&it.cluster, &dp, to)?;
     let to = txn.data_node_by_addr(to).ok_or(errors::DATA_NODE_NOT_EXISTS)?.peer();
     let base = asked(&dp, it.actor, it.cluster.wall_secs, it.term);

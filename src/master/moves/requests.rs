@@ -4,14 +4,13 @@
 
 use super::changes::{make, stamp_at};
 use super::decommission::Marked;
+use super::displace::read_move;
 use super::displace::{Claim, displacing};
-use super::import::read_move;
 use super::meta::{is_new_host, moving};
 use super::replicas::{asked, asked_now, check_deletion, performing, start, taken};
 use super::{Deletion, MetaMove};
 use crate::ids::{NodeId, PartitionId, Term};
 use crate::master::Master;
-use crate::master::group::version::require_verification;
 use crate::model::{
     Actor, DataPartition, Ending, InternedList, Key, MetaPartition, Move, Origin, PartitionKey,
     PartitionKind, Phase, RestoreReplica, Task,
@@ -181,7 +180,6 @@ impl Requests<'_> {
             return Err(taken());
         }
         if backup_disk.is_empty() {
-            require_verification(cluster.state)?;
             let (incoming, node) =
                 (Incoming::of(cluster, None), Site::of(cluster, PartitionKind::Data, addr));
             let replica =
@@ -313,8 +311,6 @@ impl Requests<'_> {
             || mutant!("the old replica leaves first");
         if old_first {
             txn.put(MetaPartition { offline_peer_id: from_id.0, ..MetaPartition::clone(&mp) });
-        } else {
-            require_verification(cluster.state).map_err(|why| request.wrapped(&mp, &why))?;
         }
         let mv = Move {
             task: if old_first { Task::Replace } else { Task::Relay },

@@ -137,7 +137,6 @@ impl DutyMode {
 #[serde(rename_all = "kebab-case")]
 pub enum Brake {
     Hold,
-    Upgrade,
     Restore,
     NewLeader,
     Maintenance,

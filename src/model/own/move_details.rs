@@ -1,6 +1,8 @@
 //! What a [`Move`] keeps besides its goal and its phase.
 
-use crate::{Cause, DecommissionDisk, DecommissionType, Evidence, Move};
+use crate::{
+    Cause, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, Evidence, Move,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -14,6 +16,20 @@ pub struct Origin {
     pub from_disk: String,
     /// Of a data replica's decommission: whether an operator or a broken disk has started it.
     pub kind: DecommissionType,
+}
+
+impl Move {
+    /// A decommission with what the Go master keeps in the partition's record: its type, its disk and its pause.
+    #[must_use]
+    pub fn with_fields_of(&self, dp: &DataPartition) -> Self {
+        let mut mv = self.clone();
+        if mv.task.is_decommission() {
+            mv.origin.kind = dp.decommission_type;
+            mv.origin.from_disk = dp.decommission_src_disk_path.to_string();
+            mv.is_paused = dp.decommission_status == DecommissionStatus::PAUSE;
+        }
+        mv
+    }
 }
 
 /// The result of comparing its replicas.

@@ -172,8 +172,6 @@ record! {
         /// Node and disk that the new replica is repaired from, while their limits count it.
         repaired_from: String = "repaired-from";
         repaired_from_disk: String = "repaired-from-disk";
-        /// Version 2 only: the new replica applied the raft log while it copied.
-        joined_first: bool = "joined-first", unless std::ops::Not::not;
         /// A request that creates a replica on `to`, or again on `from`, may still be under way.
         doubtful: bool = "doubtful";
         /// A client asked to cancel the move.

@@ -124,7 +124,7 @@ record! {
         since: i64 = "since";
         /// Hosts whose replicas an operator has asked to replace, and whose moves have not started.
         repairs: Vec<String> = "repairs";
-        /// Its certain findings have a proof. Those of 857264c rest on votes and absences alone.
+        /// Its certain findings have a proof. A migration sees to that, and 1.0.0 checks it.
         is_proven: bool = "proven", unless is_unset;
         unlisted: Unlisted = "unlisted", unless is_unset;
         fence: Fence = "fence", unless is_unset;

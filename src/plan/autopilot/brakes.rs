@@ -18,7 +18,6 @@ pub fn explain(brake: Brake) -> &'static str {
         Brake::Hold => {
             "an operator has put the autopilot on hold; to end that: cfs-master ctl autopilot hold --end"
         }
-        Brake::Upgrade => "not all masters support the autopilot: upgrade them",
         Brake::Restore => "the restored metadata may be incomplete; see: cfs-master ctl adopt",
         Brake::NewLeader => "a new master leader watches the nodes for a minute first",
         Brake::Maintenance => "maintenance or a planned restart is in progress",
@@ -35,11 +34,6 @@ pub fn explain(brake: Brake) -> &'static str {
             "its budget for 24 hours is spent; to raise it: cfs-master ctl autopilot set --balance-gib N"
         }
     }
-}
-
-/// No master would lead without keeping the record up to date.
-pub(super) fn is_supported(state: &State) -> bool {
-    state.group_version() >= GroupVersion::AUTOPILOT
 }
 
 pub(super) fn is_new_leader(cluster: &Cluster<'_>) -> bool {
@@ -65,7 +59,6 @@ impl Conditions {
             (record.hold.is_some(), Brake::Hold),
             (cluster.state.restored.is_some(), Brake::Restore),
             (is_new_leader(cluster), Brake::NewLeader),
-            (!is_supported(cluster.state), Brake::Upgrade),
         ]);
         let others = first([
             (cluster.state.may_lack_replicas(), Brake::Restore),

@@ -182,7 +182,7 @@ impl Pilot {
         let is_due =
             clock_interval(&record).is_some_and(|secs| record.clock >= stored.clock + secs);
         let has_news = is_due || !is_same(&record) || !decision.moves.is_empty();
-        decision.record = (has_news && brakes::is_supported(state)).then_some(record);
+        decision.record = has_news.then_some(record);
         decision
     }
 

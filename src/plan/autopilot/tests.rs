@@ -254,7 +254,7 @@ fn only_a_move_that_has_a_quorum_holds_up_other_repairs() {
 fn an_inherited_partition_is_copied_from_its_first_live_host() {
     let mut lab = Lab::new(6, Duty::Heal);
     lab.world.put(GroupVersion {
-        version: GroupVersion::AUTOPILOT,
+        version: GroupVersion::LOWEST,
         last_data_partition: 40,
         ..Default::default()
     });

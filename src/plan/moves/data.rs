@@ -13,8 +13,7 @@ use super::precedence::is_automatic;
 use super::{
     Action, AfterAnswer, Answer, Ask, BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN,
     ELECTION_INTERVAL, ELECTIONS_MAX, JOIN_TRIES, LATE_MAX, MoveChange, PATIENCE_SECS,
-    RETRY_AFTER_SECS, Reached, UPGRADE_FIRST, allowed, attempts, finish, wait, wait_to_remove,
-    wait_until,
+    RETRY_AFTER_SECS, Reached, allowed, attempts, finish, wait, wait_to_remove, wait_until,
 };
 use crate::cluster::capability::may_copy;
 use crate::cluster::replica_life::Life;
@@ -84,10 +83,12 @@ impl Movable for DataPartition {
             }
             (_, Answer::Reached(Reached::Primed(baseline))) => MoveChange::Primed { baseline },
             (_, Answer::Reached(Reached::RaftRuns)) if mv.transfer.skips_priming => {
-                view.give_up(ApiError::internal(format!(
-                    "{} started raft before its data was copied",
-                    mv.to.addr
-                )))
+                MoveChange::Reject {
+                    why: ApiError::internal(format!(
+                        "{} started raft before its data was copied",
+                        mv.to.addr
+                    )),
+                }
             }
             (_, Answer::Reached(Reached::RaftRuns)) => MoveChange::Restart,
             (_, Answer::Reached(Reached::Copied { bytes, baseline })) => {
@@ -124,9 +125,6 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     }
     if mv.is_paused {
         return wait(Reason::Paused);
-    }
-    if !cluster.state.verifies() {
-        return wait(Reason::Upgrade);
     }
     let begin = secs_left(mv.asked, BEGIN_AFTER_SECS, cluster.wall_secs);
     if let Some(end) = withdrawn(view, dp) {
@@ -259,9 +257,6 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Action {
     if let Some(wait) = view.resting() {
         return wait;
     }
-    if !view.cluster.state.verifies() && !mv.restores() {
-        return Action::Change(not_joined(view, ApiError::internal(UPGRADE_FIRST)));
-    }
     if let Err(why) = allowed::may_gain(&view.cluster, dp, &mv.to.addr) {
         return Action::Change(not_joined(view, why));
     }
@@ -318,7 +313,7 @@ fn not_joined(view: &View<'_>, why: ApiError) -> MoveChange {
 /// Gives up a verified replica that has died before the old one has left.
 fn lost(view: &View<'_>) -> Action {
     let why = ApiError::internal(format!("New replica {} is unavailable", view.mv.to.addr));
-    Action::Change(view.give_up(why))
+    Action::Change(MoveChange::Reject { why })
 }
 
 /// Nodes let no member leave a group of three while another one is down. After some time the move ends
@@ -333,20 +328,12 @@ fn is_blocked(view: &View<'_>) -> bool {
         && view.lasted() >= LATE_MAX + BACK_WITHIN
 }
 
-/// Verifies the new replica again, or for the first time after a master of version 2.
-fn doubted(view: &View<'_>) -> Action {
-    match view.cluster.state.verifies() {
-        true => Action::Change(MoveChange::Doubted),
-        false => wait(Reason::Upgrade),
-    }
-}
-
 /// Clients find a leader only among the hosts that they know. So an old host that stays takes the
 /// lead from the one that leaves. If none stays, clients get the time to learn of the new one.
 fn electing(view: &View<'_>, dp: &DataPartition) -> Action {
     let (mv, cluster, memory) = (view.mv, &view.cluster, view.memory);
     if mv.unverified().is_some() {
-        return doubted(view);
+        return Action::Change(MoveChange::Doubted);
     }
     let (live, all) = view.old_hosts();
     // A single old replica has no majority beside a dead new one.

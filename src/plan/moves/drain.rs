@@ -12,7 +12,6 @@ pub mod node;
 #[cfg(test)]
 mod tests;
 
-use super::UPGRADE_FIRST;
 use super::precedence::Rank;
 use crate::autopilot::{Drains, Refusal};
 use crate::cluster::Cluster;
@@ -34,8 +33,6 @@ pub enum DrainError {
     NoSuchNode,
     /// The same, where v3.5.3 names the address.
     UnknownAddress(String),
-    /// Not every master supports verified moves yet.
-    UpgradeFirst,
     NodeMediaDiffer {
         source: MediaType,
         target: MediaType,
@@ -69,7 +66,6 @@ impl From<DrainError> for ApiError {
         ApiError::internal(match error {
             DrainError::NoSuchNode => return errors::DATA_NODE_NOT_EXISTS,
             DrainError::UnknownAddress(addr) => no_node("data", &addr),
-            DrainError::UpgradeFirst => UPGRADE_FIRST.to_owned(),
             DrainError::NodeMediaDiffer { source, target } => media("targetNode", source, target),
             DrainError::DiskMediaDiffer { source, target } => media("dstNode", source, target),
             DrainError::NodeInProgress { addr, status } => {
@@ -115,16 +111,13 @@ pub fn data_target(
     drains.target((PartitionKind::Data, dp.partition_id), replica, &mv.attempts)
 }
 
-/// Checks the options that drains of nodes and of disks share. An empty `to` means any node.
-fn check_options(
+/// Checks the target of a drain. An empty `to` means any node.
+fn check_target(
     state: &State,
     node: &DataNode,
-    (to, verifies_bytes): (&str, bool),
+    to: &str,
     media_differ: fn(MediaType, MediaType) -> DrainError,
 ) -> Result<(), DrainError> {
-    if verifies_bytes && !state.verifies() {
-        return Err(DrainError::UpgradeFirst);
-    }
     if to.is_empty() {
         return Ok(());
     }

@@ -1,6 +1,6 @@
 //! v3.5.3's decommission fields in a data partition's record, derived from the partition's move.
 //!
-//! Views, nodes and earlier releases read them. A move never does, except in [`import`]. A failed decommission
+//! Views, nodes and Go masters read them. A move never does. A failed decommission
 //! has no move: its fields stay, and drains count it by them.
 
 use super::movable::{Stamp, is_relieved};
@@ -187,40 +187,4 @@ pub(super) fn log(
         err_message: error.to_owned(),
         ..DecommissionStatusRecord::default()
     });
-}
-
-/// The decommission with what other masters keep only in the fields: its type, its disk and its pause.
-pub fn import(dp: &DataPartition, mv: &Move) -> Move {
-    let mut mv = mv.clone();
-    if mv.task.is_decommission() {
-        let (kind, from_disk) = (dp.decommission_type, dp.decommission_src_disk_path.to_string());
-        let cause = mv.origin.cause.or_else(|| cause_in(&mv.why));
-        mv.origin = Origin { cause, from_disk, kind };
-        mv.is_paused = dp.decommission_status == Status::PAUSE;
-    }
-    mv
-}
-
-/// A move that 857264c has stored has its cause only in these words. No other one steers a move.
-fn cause_in(why: &str) -> Option<Cause> {
-    match why {
-        "a replica's disk is broken" => Some(Cause::DiskBroken),
-        "a replica is damaged" => Some(Cause::Damaged),
-        _ => None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_move_without_a_cause_is_judged_by_its_words() {
-        let why = "a replica is damaged".to_owned();
-        let mut mv = Move { task: crate::model::Task::Replace, why, ..Move::default() };
-        let cause = |mv: &Move| import(&DataPartition::default(), mv).origin.cause;
-        assert_eq!(cause(&mv), Some(Cause::Damaged));
-        mv.origin.cause = Some(Cause::NodeLost);
-        assert_eq!(cause(&mv), Some(Cause::NodeLost));
-    }
 }

@@ -172,7 +172,7 @@ fn check_move(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<()
     let is_outdated = (proof.heirs.iter().any(has_restarted)
         && !mutant!("a target survives a power loss"))
         || (is_readable && proof.absent.contains(from) && !is_failing(cluster, dp, from));
-    let is_uncompared = (is_outdated || !proof.is_made) && state.verifies();
+    let is_uncompared = is_outdated || !proof.is_made;
     // The old replica may have been down during the copy. A new comparison decides, and no finding can.
     if is_relieved(mv) && is_uncompared {
         return Err(Refusal::Uncompared);

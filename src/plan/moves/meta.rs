@@ -235,7 +235,7 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Action {
             Some(false) => {}
             Some(true) if view.is_settled() => {
                 let why = ApiError::internal(format!("New replica {to} is unavailable"));
-                return Action::Change(view.give_up(why));
+                return Action::Change(MoveChange::Reject { why });
             }
             _ => return wait(Reason::VerifiedTargetDown { from: mv.from.clone(), to: to.clone() }),
         }
@@ -249,7 +249,7 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Action {
         Ok(permit) => permit,
         Err(Refusal::Uncompared) => return Action::Ask(Ask::Verify { from: view.old_hosts().0 }),
         Err(Refusal::OnlyVersion(why)) if is_relieved(mv) && !view.in_doubt() => {
-            return Action::Change(view.give_up(why));
+            return Action::Change(MoveChange::Reject { why });
         }
         Err(why) => return give_up(why.into()),
     };
@@ -360,7 +360,9 @@ fn repairing(view: &View<'_>, mp: &MetaPartition) -> Action {
     let (mv, cluster) = (view.mv, &view.cluster);
     let to = mv.to.addr.as_str();
     let retract = || {
-        Action::Change(view.give_up(ApiError::internal(format!("New replica {to} is unavailable"))))
+        Action::Change(MoveChange::Reject {
+            why: ApiError::internal(format!("New replica {to} is unavailable")),
+        })
     };
     let timeout = cluster.rules.meta_replica_timeout;
     if life(cluster, mp, to) == Life::Unknown {
@@ -377,7 +379,7 @@ fn repairing(view: &View<'_>, mp: &MetaPartition) -> Action {
         return view.beside_old_node(why);
     }
     if let Some(why) = view.failing_for(cluster.state.settings.effective_dp_repair_time_out()) {
-        return Action::Change(view.give_up(why));
+        return Action::Change(MoveChange::Reject { why });
     }
     if let Some(wait) = view.not_yet() {
         return wait;

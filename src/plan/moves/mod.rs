@@ -164,7 +164,7 @@ pub enum MoveChange {
     RepairedFrom { host: String },
     /// The new replica is complete.
     Verified { evidence: Evidence, bytes_read: u64 },
-    /// Its proof is outdated, or a master of version 2 took it for complete: verify it.
+    /// Its proof is missing or outdated: verify it.
     Doubted,
     /// The raft group has a leader.
     Elected,
@@ -365,9 +365,6 @@ pub const ROLLBACKS_MAX: u32 = 3;
 /// A node that restarts is back by then. Only after that does its replica leave before the new one
 /// is verified.
 pub(crate) const BACK_WITHIN: Duration = Duration::from_secs(60);
-/// Why a move waits while the group has a master that would misread it.
-pub const UPGRADE_FIRST: &str = "not all masters support verified moves yet: upgrade or remove \
-    those listed by `cfs-master ctl health`";
 /// Requests to become leader before a decommission gives up.
 pub const ELECTIONS_MAX: u32 = 60;
 /// Pause between two of these requests.

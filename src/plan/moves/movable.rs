@@ -130,7 +130,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
     pub(super) fn beside_old_node(&self, why: ApiError) -> Action {
         let (live, all) = self.old_hosts();
         match self.has_source() && live.len() == all {
-            true => Action::Change(self.give_up(why)),
+            true => Action::Change(MoveChange::Reject { why }),
             false => wait(Reason::OldNode { why: why.to_string() }),
         }
     }
@@ -228,15 +228,6 @@ impl<'a, P: Movable> MoveOf<'a, P> {
         Action::Ask(Ask::Delete { on: mv.from.clone(), force: mv.raft_force, lead })
     }
 
-    /// Gives up a replica that was created. A master of version 2 would misread an `Add` that waits
-    /// for another attempt.
-    pub(super) fn give_up(&self, why: ApiError) -> MoveChange {
-        match self.cluster.state.verifies() {
-            true => MoveChange::Reject { why },
-            false => MoveChange::Retract { why, doubtful: false },
-        }
-    }
-
     /// What follows from an answer that means the same for both kinds.
     pub(super) fn after_usual_answer(&self, ask: &Ask, answer: Answer) -> AfterAnswer {
         let finish = |why, confirmed| MoveChange::Finish { ending: Ending::Done, why, confirmed };
@@ -244,7 +235,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
             (Ask::Verify { .. }, Answer::Reached(Reached::Verified { evidence, bytes_read })) => {
                 MoveChange::Verified { evidence, bytes_read }
             }
-            (_, Answer::Reached(Reached::Flawed(why))) => self.give_up(why),
+            (_, Answer::Reached(Reached::Flawed(why))) => MoveChange::Reject { why },
             (Ask::RemoveMember { .. } | Ask::Forget { .. }, Answer::Done(_)) => match self.mv.phase
             {
                 Phase::Retracting => MoveChange::Retracted,

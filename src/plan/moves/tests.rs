@@ -719,9 +719,9 @@ fn a_new_replica_that_leads_before_it_is_verified_is_relieved() {
     assert_eq!(stage.well(), Action::Ask(Ask::Lead { on: node(1) }));
 }
 
-/// The group has a master of version 2, and these are the records that such a one has left.
+/// Stores of the formats 1 and 2 have such moves.
 #[test]
-fn moves_of_version_2_store_nothing_new_and_are_verified_when_the_version_rises() {
+fn a_move_that_was_stored_without_a_verification_gets_one() {
     use Phase::*;
     for task in [Task::Replace, Task::Relay, Task::Add] {
         for phase in [Waiting, Leaving, Joining, Creating, Repairing, Electing, Retracting] {
@@ -741,18 +741,16 @@ fn moves_of_version_2_store_nothing_new_and_are_verified_when_the_version_rises(
                 (stage.members, stage.held) = (stage.hosts(), stage.hosts());
             }
             let mut stage = stage.ask_for(task, phase, &from, &node(4));
-            stage.world.delete(&GroupVersion::default());
             stage.new_leader();
+            let mut is_verified = false;
             for _ in 0..60 {
                 stage.hear_after(6);
                 let Some(mv) = &stage.mv else { break };
-                assert!(!matches!(mv.phase, Priming | Verifying), "{task:?} {phase:?}");
-                assert_ne!((mv.task, mv.phase), (Task::Add, Waiting));
+                is_verified |= mv.phase == Verifying;
                 stage.memory.since.get_or_insert(stage.world.now);
                 stage.well();
             }
-            assert_ne!(stage.ending, Some(Ending::Done), "{task:?} {phase:?} is not verified");
-            stage.world.put(GroupVersion { version: 3, ..GroupVersion::default() });
+            assert!(is_verified || stage.ending != Some(Ending::Done), "{task:?} {phase:?}");
             stage.rest(3);
             assert!(stage.hosts().len() >= 3, "{task:?} {phase:?}");
         }

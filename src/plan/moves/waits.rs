@@ -4,7 +4,7 @@ use crate::autopilot::{Obstacle, explain};
 use crate::ids::NodeSetId;
 use crate::model::{Brake, Duty, DutyMode};
 use crate::moves::settling::{ON_DISK_AFTER, ON_SLOW_DISK_AFTER};
-use crate::moves::{BACK_WITHIN, BEGIN_AFTER_SECS, UPGRADE_FIRST};
+use crate::moves::{BACK_WITHIN, BEGIN_AFTER_SECS};
 use cfs_master_base::spans::age;
 use std::fmt;
 
@@ -150,7 +150,6 @@ pub enum Reason {
 
     // Operators.
     Paused,
-    Upgrade,
     OldNode {
         why: String,
     },
@@ -287,9 +286,7 @@ impl Reason {
             | LeftoverNodeDown
             | MembersUnknown => Awaits::Node,
             NextSearch { .. } | NoTarget { .. } | Reserved { .. } | OnlyWritable => Awaits::Room,
-            Paused | Upgrade | OldNode { .. } | OnlyVersion { .. } | DutyNotOn { .. } => {
-                Awaits::Operator
-            }
+            Paused | OldNode { .. } | OnlyVersion { .. } | DutyNotOn { .. } => Awaits::Operator,
             DutyHeld { brake, .. } | NodeHeld { brake, .. } => end_of_brake(*brake),
             Obstacle(obstacle) => end_of_obstacle(*obstacle),
             Copying { .. }
@@ -331,7 +328,7 @@ fn end_of_brake(brake: Brake) -> Awaits {
     match brake {
         NewLeader | Maintenance | Window | Budget => Awaits::Time,
         CommonCause | SecondOpinion => Awaits::Node,
-        Hold | Upgrade | Restore | Fuse => Awaits::Operator,
+        Hold | Restore | Fuse => Awaits::Operator,
         HealFirst => Awaits::Work,
     }
 }
@@ -458,7 +455,6 @@ impl fmt::Display for Reason {
 
             Paused => write!(f, "paused: request the decommission again to resume it"),
             OldNode { why } => f.write_str(why),
-            Upgrade => f.write_str(UPGRADE_FIRST),
             OnlyVersion { from } => write!(
                 f,
                 "{from} may have the only correct version of an extent, by a finding (cfs-master ctl scrub --status) or by its reported size"

@@ -37,7 +37,7 @@ const FORGED: [(&str, &str); 7] = [
 /// Has rights enforced in some runs, and lets somebody without them try until the run ends.
 pub fn start(cluster: &Cluster, watch: &Watch, seed: u64) {
     let (mut stream, world) = (Stream::new(seed, &["intruder"]), cluster.world());
-    if cluster.is_bare() || cluster.is_mixed() {
+    if cluster.is_bare() {
         return;
     }
     if stream.chance(GUARDED_PER_MILLE) {

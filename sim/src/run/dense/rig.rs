@@ -109,7 +109,6 @@ impl Rig {
 
     fn put_records(&self, txn: &mut Txn, first: u64) {
         let since = self.wall() / 1_000_000_000;
-        txn.put(GroupVersion { version: GROUP_VERSION, since, ..GroupVersion::default() });
         txn.put(Zone::new("default", MediaType::SSD));
         let set = NodeSetId(txn.alloc(Counter::Common));
         txn.put(NodeSet::new(set, 18, "default"));

@@ -16,7 +16,7 @@ use crate::run::observers::holdings::Agreement;
 use crate::run::observers::{active, diagnosis};
 use crate::run::report::Verdict;
 use crate::run::setup::cluster::master_addr;
-use crate::run::setup::conditions::Condition;
+use crate::run::setup::conditions::{Condition, NEXT_VERSION};
 use crate::world::HostId;
 use crate::world::disk::{Contents, Disk};
 use crate::world::entropy::Stream;
@@ -78,7 +78,7 @@ impl Run {
         }
 
         self.settle(async |run| run.all_are_back()).await?;
-        if self.options.conditions.iter().any(|it| matches!(it, Condition::OldVersion(_))) {
+        if self.options.has(Condition::Upgrade) {
             self.settle(async |run| run.is_upgraded()).await?;
         }
         self.all_answer(&env).await?;
@@ -250,7 +250,7 @@ impl Run {
 
     fn is_upgraded(&self) -> Result<(), Violation> {
         match self.observer.newest().group_version() {
-            cfs_master::limits::GROUP_VERSION => Ok(()),
+            NEXT_VERSION => Ok(()),
             old => Err(Violation::late("R13", format!("upgraded masters stay at version {old}"))),
         }
     }
@@ -282,12 +282,7 @@ impl Run {
                 .iter()
                 .all(|disk| applied(disk).is_some() && applied(disk) == applied(&disks[0]))
             {
-                let store = |disk: &Disk| {
-                    let mut pairs = disk.read(Path::new(STATE_DIR)).unwrap_or_default();
-                    // The last release writes no seal.
-                    pairs.retain(|(key, _)| !self.options.mixed || key != key::SEAL.as_bytes());
-                    pairs
-                };
+                let store = |disk: &Disk| disk.read(Path::new(STATE_DIR)).unwrap_or_default();
                 let first = store(&disks[0]);
                 self.outcome = times::outcome(&first);
                 if let Some(file) = std::env::var_os("SIM_RECORDS") {

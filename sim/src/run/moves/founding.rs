@@ -52,7 +52,6 @@ pub fn found(scene: &Scene, options: &Options) {
             decommission_first_host_disk_parallel_limit: [2, 10][scene.draw(2) as usize],
             ..ClusterValue::new("sim", created)
         });
-        txn.put(GroupVersion { version: GROUP_VERSION, since: created, ..GroupVersion::default() });
         if options.config.contains_key("autopilot") {
             let mut autopilot = Autopilot::default();
             autopilot.settings.set_mode(&Duty::WITH_MODE, DutyMode::On);

@@ -11,7 +11,7 @@ use crate::run::clients::moving::one_of;
 use crate::run::faults::crash_point::{LOG_DIR, STATE_DIR};
 use crate::run::faults::fault::Loss;
 use crate::run::setup::options::{Options, Profile};
-use crate::run::setup::{released, start};
+use crate::run::setup::start;
 use crate::world::trace::What;
 use crate::world::{Crash, HostId, World};
 use cfs_master::ids::MasterId;
@@ -68,8 +68,6 @@ struct Inner {
     retain_logs: u64,
     /// See [`Cluster::is_bare`].
     is_bare: bool,
-    /// Every other start of a master is of the last release.
-    mixed: bool,
     /// The last data node by position, and when it joins.
     late: (usize, Duration),
     /// The cluster has fault domains.
@@ -162,7 +160,6 @@ impl Cluster {
             lost: Mutex::default(),
             retain_logs: options.retain_logs,
             is_bare: options.profile == Profile::Raft,
-            mixed: options.mixed,
             late: (options.data_nodes.saturating_sub(1), options.joins),
             domains: options.zones == 3,
             config: options.config.clone(),
@@ -178,11 +175,6 @@ impl Cluster {
     /// The masters run consensus only: no HTTP, and no tasks of a leader.
     pub fn is_bare(&self) -> bool {
         self.inner.is_bare
-    }
-
-    /// Some masters run a build from before raft was authenticated, so all have `protectionOff` set.
-    pub fn is_mixed(&self) -> bool {
-        self.inner.mixed
     }
 
     pub fn fleet(&self) -> &Arc<Fleet> {
@@ -252,7 +244,6 @@ impl Cluster {
             "metaNodeReservedMem": "67108864", "enableSnapshot": true, "faultDomain": self.inner.domains,
             // Without the key, it depends on the meta nodes' responses whether a deletion waits.
             "enableDirectDeleteVol": true,
-            "protectionOff": self.inner.mixed,
         });
         let keys = config.as_object_mut().expect("an object");
         keys.extend(self.inner.config.clone());
@@ -284,8 +275,6 @@ impl Cluster {
         self.inner.stops.lock().expect("lock").insert(n, stop);
         let (cluster, config) = (self.clone(), self.config(n));
         self.world().boot(host, move |env| async move {
-            let is_released = cluster.inner.mixed && incarnation % 2 == 1;
-            let env = if is_released { released::env(env) } else { env };
             let started = cluster.clone();
             let ready = move |master: Arc<Master>| {
                 started.inner.running.lock().expect("lock")[n] =

@@ -5,7 +5,6 @@ use crate::nodes::MOUNTS;
 use crate::run::faults::fault::{Fault, Planned};
 use crate::world::entropy::Stream;
 use cfs_master::limits::GROUP_VERSION;
-use cfs_master::model::GroupVersion;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
@@ -14,8 +13,8 @@ use std::ops::Range;
 pub enum Condition {
     /// A machine runs a master, a meta node and one or two data nodes.
     SharedMachines,
-    /// The masters begin at this group version. A restart may upgrade one, and healing upgrades all.
-    OldVersion(u32),
+    /// A restart may upgrade a master to [`NEXT_VERSION`], and healing upgrades all.
+    Upgrade,
     /// An emptied master is added with a new ID.
     NewIds,
     /// An emptied master is added with a new address.
@@ -35,6 +34,9 @@ pub enum Condition {
     /// Clients create files and begin uploads in all meta partitions.
     Names,
 }
+
+/// The group version of an imagined later release, which has today's code.
+pub const NEXT_VERSION: u32 = GROUP_VERSION + 1;
 
 /// Seeds whose last three digits are at least this have [`Condition::OldNodes`].
 const OLD_NODES_FROM: u64 = 880;
@@ -83,8 +85,7 @@ fn of_group(options: &mut Options, stream: &mut Stream) {
         return;
     }
     options.conditions.extend(stream.chance(400).then_some(Condition::NewIds));
-    // The last release has no TLS.
-    if stream.chance(80) && !options.mixed {
+    if stream.chance(80) {
         options.conditions.push(Condition::Tls);
         // Keys are random, so the effect of a flipped bit would not follow from the seed.
         options.faults.retain(|it| !matches!(it.fault, Fault::Flip { .. }));
@@ -112,8 +113,7 @@ fn of_cluster(options: &mut Options, stream: &mut Stream) {
     }
     // An unreachable member would hold the version back forever.
     if stream.chance(250) && options.masters > 1 && options.loss.is_none_or(|it| it.is_of_nodes()) {
-        let older = Vec::from_iter(GroupVersion::FIRST..GROUP_VERSION);
-        options.conditions.push(Condition::OldVersion(*stream.pick(&older)));
+        options.conditions.push(Condition::Upgrade);
         options.writes_min = WRITES_AT_WORST;
     }
     options

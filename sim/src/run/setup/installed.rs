@@ -1,6 +1,6 @@
 //! What is installed on each master's machine: its ID, and the version of its program.
 
-use super::conditions::Condition;
+use super::conditions::{Condition, NEXT_VERSION};
 use super::options::Options;
 use crate::world::entropy::Stream;
 use crate::world::{HostId, running_host};
@@ -12,6 +12,8 @@ pub struct Installed {
     /// By position.
     pub ids: Vec<MasterId>,
     pub versions: Vec<u32>,
+    /// The version after an upgrade.
+    latest: u32,
     renumbers: bool,
     /// An emptied master gets another address.
     pub readdresses: bool,
@@ -21,13 +23,10 @@ pub struct Installed {
 impl Installed {
     /// The masters on these hosts support these versions from now on.
     pub fn on(hosts: Vec<HostId>, options: &Options) -> Arc<Mutex<Self>> {
-        let old = options.conditions.iter().find_map(|it| match it {
-            Condition::OldVersion(version) => Some(*version),
-            _ => None,
-        });
         let installed = Arc::new(Mutex::new(Self {
             ids: (1..=hosts.len() as u64).map(MasterId).collect(),
-            versions: vec![old.unwrap_or(GROUP_VERSION); hosts.len()],
+            versions: vec![GROUP_VERSION; hosts.len()],
+            latest: if options.has(Condition::Upgrade) { NEXT_VERSION } else { GROUP_VERSION },
             renumbers: options.has(Condition::NewIds),
             readdresses: options.has(Condition::NewAddresses),
             stream: Stream::new(options.seed, &["installed"]),
@@ -41,11 +40,11 @@ impl Installed {
     }
 
     pub fn is_old(&self, n: usize) -> bool {
-        self.versions[n] < GROUP_VERSION
+        self.versions[n] < self.latest
     }
 
     pub fn upgrade(&mut self, n: usize) {
-        self.versions[n] = GROUP_VERSION;
+        self.versions[n] = self.latest;
     }
 
     /// Two of three restarts are upgrades.

@@ -22,7 +22,6 @@ mod machines;
 pub mod options;
 pub(super) mod parts;
 #[cfg(madsim)]
-pub(super) mod released;
 mod releases;
 pub mod scenario;
 pub mod seed;

@@ -108,8 +108,6 @@ pub struct Options {
     pub inherits: bool,
     /// That store has a volume with so many data partitions too. A run of moves has so many in all.
     pub large: usize,
-    /// Masters begin as those of the last release, and each start is of the other version.
-    pub mixed: bool,
     /// Clients make files, and one of them holds more than his limits allow.
     pub files: bool,
     /// Time that masters need for each record that they go through, as if there were thousands.
@@ -372,7 +370,6 @@ impl Options {
             joins: Duration::ZERO,
             inherits: false,
             large: 0,
-            mixed: false,
             files: false,
             insist: false,
             work: Duration::ZERO,

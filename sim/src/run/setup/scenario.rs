@@ -60,7 +60,7 @@ pub fn write(options: &Options) -> String {
     out
 }
 
-fn header(options: &Options) -> [(&'static str, String); 21] {
+fn header(options: &Options) -> [(&'static str, String); 20] {
     [
         ("seed", options.seed.to_string()),
         ("profile", options.profile.word().to_owned()),
@@ -77,7 +77,6 @@ fn header(options: &Options) -> [(&'static str, String); 21] {
         ("joins", secs(options.joins)),
         ("inherits", options.inherits.to_string()),
         ("large", options.large.to_string()),
-        ("mixed", options.mixed.to_string()),
         ("files", options.files.to_string()),
         ("mounts", options.mounts.to_string()),
         ("insist", options.insist.to_string()),
@@ -129,7 +128,6 @@ fn take(options: &mut Options, line: &str) -> Result<(), String> {
         "joins" => options.joins = time(rest)?,
         "inherits" => options.inherits = rest == "true",
         "large" => options.large = number(rest)?,
-        "mixed" => options.mixed = rest == "true",
         "files" => options.files = rest == "true",
         "mounts" => options.mounts = rest == "true",
         "insist" => options.insist = rest == "true",

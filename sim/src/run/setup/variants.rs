@@ -6,6 +6,7 @@ use crate::run::clients::history::Op;
 use crate::run::clients::routes;
 use crate::run::faults::draw::{self, CHANGES};
 use crate::run::faults::fault::{Fault, Planned, Target};
+use crate::run::setup::conditions::Condition;
 use crate::run::setup::options::{
     BUFFER_BYTES, Disaster, Options, Profile, QUIET_START, WRITES_AT_WORST,
 };
@@ -34,7 +35,7 @@ pub fn add(options: &mut Options) {
     let has_quotas = options.config.get("maxQuotaNumPerVol").is_none_or(|most| most != 0);
     options.files = stream.chance(333) && has_quotas;
     match stream.below(100) {
-        0..=9 => upgrade(options, &mut stream),
+        0..=9 => restart_in_turn(options, &mut stream),
         10..=17 => slow_down(options, &mut stream),
         18..=19 => enlarge(options),
         20..=39 => unseal(options, &mut stream),
@@ -113,13 +114,11 @@ fn unseal(options: &mut Options, stream: &mut Stream) {
     options.steps.retain(|step| !step.op.asks_for_a_leader());
 }
 
-/// Every third fault of the masters becomes a rolling restart into the other version. So does damage
-/// to a state store, against which the last release has no defence.
-fn upgrade(options: &mut Options, stream: &mut Stream) {
-    options.mixed = true;
+/// Every third fault of the masters becomes a rolling restart.
+fn restart_in_turn(options: &mut Options, stream: &mut Stream) {
     let of_masters = options.faults.iter_mut().filter(|planned| planned.fault.is_of_masters());
     for (n, planned) in of_masters.enumerate() {
-        if n % 3 == 0 || matches!(planned.fault, Fault::LostRecord { .. }) {
+        if n % 3 == 0 {
             let (millis, asked) = (stream.range(500, 8_000), stream.chance(500));
             planned.fault = Fault::RollingRestart { millis, asked };
         }
@@ -192,7 +191,7 @@ pub fn directions(options: &Options) -> [(&'static str, bool); 10] {
         ("clocks", has(&["drift", "jump"])),
         ("damage", has(&["bad value", "lost record"])),
         ("work", !options.work.is_zero()),
-        ("upgrades", options.mixed || options.inherits),
+        ("upgrades", options.has(Condition::Upgrade) || options.inherits),
         (
             "autopilot",
             options.config.contains_key("autopilot") || options.profile == Profile::Operations,

@@ -138,7 +138,7 @@ mod tests {
         assert_eq!(vote(&world, &dp, &[&[1, 3], &[2]]), (nodes(&[2]), true));
         assert_eq!(vote(&world, &dp, &[&[1], &[2], &[3]]), (nodes(&[1, 2, 3]), false));
         // Another master may have moved it.
-        world.put(GroupVersion { version: 3, last_data_partition: 7, ..GroupVersion::default() });
+        world.put(GroupVersion { last_data_partition: 7, ..GroupVersion::default() });
         assert_eq!(vote(&world, &dp, &[&[1, 3], &[2]]), (nodes(&[2]), false));
         assert_eq!(vote(&world, &dp, &[&[1], &[2, 3]]), (nodes(&[1]), false));
         assert_eq!(vote(&world, &dp, &[&[1, 2], &[3]]), (nodes(&[3]), true));

@@ -39,11 +39,9 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// To be called from the beginning of the term. Below the group version for scrubs, no restart is recorded.
+    /// To be called from the beginning of the term.
     pub fn begin(&mut self, cluster: &Cluster<'_>) {
-        if self.inherited.is_none() || !cluster.state.verifies() {
-            self.inherited = Some(last_partition(cluster));
-        }
+        self.inherited.get_or_insert_with(|| last_partition(cluster));
     }
 
     /// Brings both parts of the record up to date.
@@ -221,14 +219,6 @@ mod tests {
         (stage.3, stage.4) = Default::default();
         stage.after(0, &[1, 1, 1]);
         assert!(stage.4.due(&stage.1).unwrap().deep);
-    }
-
-    #[test]
-    fn a_partition_from_before_the_group_version_has_an_unknown_past() {
-        let mut world = World::one_zone(3);
-        world.put(crate::model::GroupVersion { version: 2, ..Default::default() });
-        let stage = Stage::within(world, false);
-        assert!(stage.4.joint_restarts(&stage.1).next().is_some());
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! Acts on findings that blame a replica.
 
-use super::findings::record;
 use crate::ids::{PartitionId, Term};
 use crate::marks::Branch;
 use crate::master::Master;
@@ -24,10 +23,6 @@ pub async fn act(master: &Master, term: Term) {
         else {
             continue;
         };
-        if !damage.is_proven {
-            let _ = record(master, dp, &[], |_| false, false).await;
-            continue;
-        }
         take_lead_from_hidden(master, term, dp).await;
         let is_free = !moment.state.moves.contains_key(&key)
             || makes_way(&moment.state, *id, &Actor::ScrubRepair);

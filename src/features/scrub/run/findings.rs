@@ -90,11 +90,8 @@ async fn store(
         let dp = txn.data_partition(id).filter(|dp| dp.peers == examined.peers && !is_moving);
         let dp = dp.ok_or_else(|| ApiError::internal("its hosts changed during the scrub"))?;
         let before = txn.read::<Damage>(&key);
-        let new = || Damage { partition: id, since: wall, ..Damage::default() };
+        let new = || Damage { partition: id, since: wall, is_proven: true, ..Damage::default() };
         let mut damage = before.as_deref().cloned().unwrap_or_else(new);
-        let was_proven = damage.is_proven;
-        damage.findings.iter_mut().for_each(|it| it.certain &= was_proven);
-        damage.is_proven = true;
         if needs_fence {
             damage.fence.is_on = true;
         }

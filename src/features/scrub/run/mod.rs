@@ -19,7 +19,6 @@ use super::rules::{self, Order};
 use crate::features::scrub::rules::window;
 use crate::ids::{PartitionId, VolumeId};
 use crate::master::Master;
-use crate::master::group::version::require_verification;
 use crate::master::replicas::probes;
 use crate::model::own::overdue::Due;
 use crate::model::{Key, Overdue, Scrub, ScrubRun};
@@ -53,14 +52,13 @@ pub(crate) struct Scrubber {
 /// Changes the scrubber's record.
 ///
 /// # Errors
-/// `change` refuses; a master of version 2 is in the group; nothing could be committed.
+/// `change` refuses, or nothing could be committed.
 pub async fn change<T: Send>(
     master: &Master,
     actor: &str,
     mut change: impl FnMut(&crate::state::State, &mut Scrub) -> Result<T, ApiError> + Send,
 ) -> Result<T, ApiError> {
     let changed = master.commit(actor, |state, txn: &mut Txn| {
-        require_verification(state)?;
         let before = txn.read::<Scrub>(&Key::Scrub.to_string()).unwrap_or_default();
         let mut scrub = Scrub::clone(&before);
         let value = change(state, &mut scrub)?;

@@ -14,7 +14,6 @@ pub(crate) async fn round(master: &Master) {
         live.features.scrubber.restarts.begin(&moment.view(&live.reports));
     }
     if !awaits_reports(master)
-        && master.state().verifies()
         && let Err(why) = record(master).await
     {
         tracing::info!(%why, "could not record the starts of data nodes: will retry");

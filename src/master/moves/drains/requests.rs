@@ -3,7 +3,7 @@
 use crate::ids::PartitionId;
 use crate::master::moves::MetaMove;
 use crate::master::moves::decommission::Marked;
-use crate::master::moves::import::read_move;
+use crate::master::moves::displace::read_move;
 use crate::master::moves::requests::Requests;
 use crate::model::cubefs::balance::status;
 use crate::model::{

@@ -67,7 +67,7 @@ fn pieces(extents: &[Extent]) -> Vec<&[Extent]> {
 /// Reports whose restarts are on record. Those decide which extents are doubtful.
 async fn reports_on_record(target: Target<'_>) -> Result<Reports, ApiError> {
     let master = target.master;
-    if !master.state().verifies() || mutant!("a comparison precedes the record of restarts") {
+    if mutant!("a comparison precedes the record of restarts") {
         return Ok(master.reports());
     }
     while hooks::awaits_reports(master) {

@@ -139,7 +139,7 @@ async fn prove(target: Target<'_>) -> Result<Result<(Evidence, Proof), String>, 
     let markers = replicas.pass_markers(&all).await?;
     // It has replayed the log now. Later overwrites are as safe as on any replica.
     written_at(target);
-    // The moves of version 2 had no verification.
+    // These bugs are those of a master that does not verify.
     let as_before = [
         mutant!("a replica gets its snapshot after the copy"),
         mutant!("a replica applies the log during the copy"),

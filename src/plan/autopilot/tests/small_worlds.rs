@@ -160,7 +160,6 @@ fn each_duty_shows_exactly_the_brakes_that_the_manual_gives_it() {
         let (brake, held): (_, &[Duty]) = choose.one([
             (Brake::Hold, DUTIES),
             (Brake::NewLeader, DUTIES),
-            (Brake::Upgrade, DUTIES),
             (Brake::Restore, DUTIES),
             (Brake::Maintenance, &DUTIES[1..]),
             (Brake::CommonCause, &DUTIES[1..]),
@@ -173,7 +172,6 @@ fn each_duty_shows_exactly_the_brakes_that_the_manual_gives_it() {
         match brake {
             Brake::Hold => lab.set(|it| it.hold = Some(Hold { until, reason: String::new() })),
             Brake::NewLeader => lab.world.reports = Reports::new(lab.world.now + ROUND_INTERVAL),
-            Brake::Upgrade => lab.world.put(GroupVersion { version: 3, ..Default::default() }),
             Brake::Restore => lab.world.put(Restored::default()),
             Brake::Maintenance => {
                 let (kind, name) =

@@ -11,7 +11,7 @@ use crate::integrity::copies::{is_complete, is_stale};
 use crate::model::{DataPartition, Ending, PartitionKind, PartitionStatus, Phase};
 use crate::moves::room::{RESERVED_WITHIN, lacks_room, may_be_reserved};
 use crate::moves::waits::Reason;
-use crate::moves::{Action, Ask, MoveChange, UPGRADE_FIRST, allowed, fence, finish, wait};
+use crate::moves::{Action, Ask, MoveChange, allowed, fence, finish, wait};
 use crate::mutants::mutant;
 use crate::quorum::Quorum;
 use crate::volumes::partition::{is_lost, life};
@@ -26,10 +26,6 @@ pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Action {
     }
     if mv.restores() {
         return Action::Ask(Ask::Restore { on, disk: mv.backup_disk.clone() });
-    }
-    if !view.cluster.state.verifies() {
-        let why = ApiError::internal(UPGRADE_FIRST);
-        return Action::Change(MoveChange::Retract { why, doubtful: true });
     }
     view.not_yet().or_else(|| other_source(view, dp)).unwrap_or(Action::Ask(Ask::Create { on }))
 }
@@ -46,7 +42,7 @@ pub(super) fn awaits_room(view: &View<'_>, why: &ApiError) -> bool {
 pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
     let (mv, cluster) = (view.mv, &view.cluster);
     let to = mv.to.addr.as_str();
-    let give_up = |why: String| Action::Change(view.give_up(ApiError::internal(why)));
+    let give_up = |why: String| Action::Change(MoveChange::Reject { why: ApiError::internal(why) });
     let (mut from, all) = view.old_hosts();
     let old = Quorum::new(from.len(), all);
     if all == 0 {
@@ -103,9 +99,6 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
             );
         }
         return wait(Reason::Paused);
-    }
-    if !cluster.state.verifies() {
-        return wait(Reason::Upgrade);
     }
     if let Err(why) = may_copy(cluster, dp, "") {
         return view.beside_old_node(why);

@@ -1,12 +1,12 @@
 //! The step that removes the old data replica of a move.
 
-use super::{View, doubted, failed, lost};
+use super::{View, failed, lost};
 use crate::cluster::replica_life::Life;
 use crate::model::{DataPartition, Duty, Task};
 use crate::moves::gate::{self, Basis, Permit, Refusal};
 use crate::moves::movable::is_relieved;
 use crate::moves::waits::Reason;
-use crate::moves::{Action, Ask, PATIENCE_SECS, allowed, source, wait, wait_to_remove};
+use crate::moves::{Action, Ask, MoveChange, PATIENCE_SECS, allowed, source, wait, wait_to_remove};
 use crate::mutants::mutant;
 use crate::volumes::partition::{is_lost, life};
 use crate::wire::reply::{ApiError, errors};
@@ -19,12 +19,12 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
     }
     let is_lost = life(cluster, dp, &mv.to.addr) == Life::Dead;
     if is_relieved(mv) && (is_lost || mv.unverified().is_some()) && dp.has_host(&mv.from) {
-        // The new replica has died, or a master of version 2 came so far without verification. An
+        // The new replica has died, or the move was stored before moves were verified. An
         // earlier request may still be executed.
         match is_member(view, dp) {
             Some(false) => {}
             Some(true) if view.is_settled() && is_lost => return lost(view),
-            Some(true) if view.is_settled() => return doubted(view),
+            Some(true) if view.is_settled() => return Action::Change(MoveChange::Doubted),
             _ if is_lost => {
                 let (from, to) = (mv.from.clone(), mv.to.addr.clone());
                 return wait(Reason::VerifiedTargetDown { from, to });
@@ -94,7 +94,7 @@ fn refused(view: &View<'_>, dp: &DataPartition, refusal: Refusal) -> Action {
     let (mv, (from, all)) = (view.mv, view.old_hosts());
     let patience = Duration::from_secs(PATIENCE_SECS.unsigned_abs());
     let next = match (refusal, view.failing_for(patience)) {
-        (Refusal::Uncompared, _) if is_relieved(mv) => doubted(view),
+        (Refusal::Uncompared, _) if is_relieved(mv) => Action::Change(MoveChange::Doubted),
         (_, _) if is_relieved(mv) => return wait(Reason::OnlyVersion { from: mv.from.clone() }),
         // A comparison can take hours, and must not hold up healing.
         (Refusal::Uncompared, _)

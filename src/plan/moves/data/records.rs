@@ -58,7 +58,7 @@ fn step(
         MoveChange::Left => {
             take_off(dp, &mv.from);
             let mut old = leftover(mv, &mv.from, stamp.in_doubt, stamp);
-            // Removed by a master of version 2, without verification: its node keeps a backup.
+            // It has left without a verification, so its node keeps a backup.
             old.force |= is_relieved(mv) && mv.unverified().is_some();
             // Nobody watches the autopilot's repair, and the other replicas may fail during it.
             old.force |= mv.duty.is_some_and(|it| it != Duty::Replicas) && !is_relieved(mv);

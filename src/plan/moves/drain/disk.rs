@@ -1,7 +1,7 @@
 //! Draining one disk of a data node.
 
 use super::{
-    DrainError, are_late, check_options, generation, is_in_progress, is_needed, with, without,
+    DrainError, are_late, check_target, generation, is_in_progress, is_needed, with, without,
 };
 use crate::ids::PartitionId;
 use crate::limits;
@@ -104,8 +104,9 @@ fn has_rest(state: &State, disk: &DecommissionDisk) -> bool {
 pub fn queue(txn: &mut Txn, request: &DiskDecommission, wall_secs: i64) -> Result<(), DrainError> {
     let DiskDecommission { addr, disk, .. } = request;
     let node = txn.data_node_by_addr(addr).ok_or(DrainError::NoSuchNode)?;
-    check_options(txn.base(), &node, (&request.to, request.verifies_bytes), |source, target| {
-        DrainError::DiskMediaDiffer { source, target }
+    check_target(txn.base(), &node, &request.to, |source, target| DrainError::DiskMediaDiffer {
+        source,
+        target,
     })?;
     let old = read(txn, addr, disk);
     let status = old.as_ref().map(|old| old.decommission_status);

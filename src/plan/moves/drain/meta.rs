@@ -13,7 +13,6 @@ use crate::cluster::capability::may_copy;
 use crate::ids::{PartitionId, Term};
 use crate::model::cubefs::balance::status;
 use crate::model::{BalancePlan, EmptyNode, Ending, FailedAttempt, MetaPartition, PartitionKind};
-use crate::moves::UPGRADE_FIRST;
 use crate::moves::meta::allowed;
 use crate::moves::waits::Reason;
 use crate::placement::Selectors;
@@ -118,9 +117,6 @@ fn may_leave(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result<()
         return Err(stays(
             "the partition has a replica too many: remove one with cfs-master ctl partition remove-replica --meta",
         ));
-    }
-    if !state.verifies() {
-        return Err(stays(UPGRADE_FIRST));
     }
     if cluster.reports.presumes(cluster.now) || allowed::has_unheard_hosts(cluster, mp) {
         return Err(Reason::NewMasterLeader);

@@ -1,7 +1,7 @@
 //! Draining a data node. Each of its disks is drained, and its progress follows from theirs.
 
 use super::disk::{self, DiskDecommission};
-use super::{DrainError, are_late, check_options, generation, is_in_progress, is_needed};
+use super::{DrainError, are_late, check_target, generation, is_in_progress, is_needed};
 use crate::go::List;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, DecommissionType};
 use crate::moves::disks::{Tally, holds_data, is_empty};
@@ -65,8 +65,9 @@ pub fn queue(txn: &mut Txn, request: &NodeDecommission, wall_secs: i64) -> Resul
     let NodeDecommission { addr, to, .. } = request;
     let node =
         txn.data_node_by_addr(addr).ok_or_else(|| DrainError::UnknownAddress(addr.clone()))?;
-    check_options(txn.base(), &node, (to, request.verifies_bytes), |source, target| {
-        DrainError::NodeMediaDiffer { source, target }
+    check_target(txn.base(), &node, to, |source, target| DrainError::NodeMediaDiffer {
+        source,
+        target,
     })?;
     let status = node.decommission_status;
     if is_in_progress(status) {

@@ -80,7 +80,6 @@ impl Stage<MetaPartition> {
     /// A partition with three replicas on the first of six nodes.
     fn new() -> Self {
         let mut world = World::one_zone(6);
-        world.put(GroupVersion { version: 3, ..GroupVersion::default() });
         let volume = world.volume(8);
         let mp = world.meta_partition(&volume, ID.0, 0, 100_000);
         Self::of(world, mp, 3)
@@ -98,7 +97,7 @@ impl Stage<MetaPartition> {
         Self::new().ask_for(Task::Relay, Phase::Joining, &node(from), &node(to))
     }
 
-    /// The order for a dead replica, and of the moves that version 2 has stored.
+    /// The order for a dead replica.
     fn replace(from: u64, to: u64) -> Self {
         Self::new().ask_for(Task::Replace, Phase::Leaving, &node(from), &node(to)).compared()
     }

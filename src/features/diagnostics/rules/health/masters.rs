@@ -27,12 +27,13 @@ pub(super) fn problems(others: &Masters) -> [Option<Symptom>; 3] {
             "masters whose clock differs from the leader's",
             "synchronize the clocks of all masters, for example with NTP",
         ),
-        Cases::of(others.old.iter().map(|(addr, why)| Case::master(addr).with(format!(" {why}")))).problem(
-            Code::MasterVersion,
-            Severity::Warning,
-            "masters that are older than the group or block its upgrade, which can disable verified moves and raft port authentication",
-            "upgrade and start them, or remove them",
-        ),
+        Cases::of(others.old.iter().map(|(addr, why)| Case::master(addr).with(format!(" {why}"))))
+            .problem(
+                Code::MasterVersion,
+                Severity::Warning,
+                "masters that are older than the group or block its upgrade",
+                "upgrade and start them, or remove them",
+            ),
     ]
 }
 
