@@ -43,6 +43,7 @@ fn posted() -> Vec<u8> {
         addr: format!("192.168.0.{id}:17310"),
         raft_heartbeat: "17330".to_owned(),
         raft_replica: "17340".to_owned(),
+        ..Peer::default()
     };
     let report = |id| DataPartitionReport {
         vol_name: format!("volume-{}", id % 7),

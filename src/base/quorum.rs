@@ -1,6 +1,6 @@
 //! The arithmetic of raft groups: those of partitions, and that of the masters.
 
-/// A group, and how many of its members are up. The caller decides what counts as up.
+/// A group, and how many of its members are up. That of a partition comes from its `Members`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quorum {
     up: usize,
@@ -12,8 +12,8 @@ impl Quorum {
         Self { up, members }
     }
 
-    pub fn with_down(down: usize, members: usize) -> Self {
-        Self::new(members.saturating_sub(down), members)
+    pub fn up(self) -> usize {
+        self.up
     }
 
     /// How many of so many members are a majority.
@@ -38,7 +38,7 @@ impl Quorum {
 
     /// Every majority includes a member that is up, so one of them has each committed entry.
     pub fn has_every_commit(self) -> bool {
-        self.up > 0 && !Self::with_down(self.up, self.members).holds()
+        self.up > 0 && !Self::new(self.members.saturating_sub(self.up), self.members).holds()
     }
 
     /// Appends bypass raft, and need every replica of a data partition.
@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn a_new_member_costs_the_quorum_of_a_group_that_lacks_one() {
-        let (whole, short) = (Quorum::with_down(0, 3), Quorum::with_down(1, 3));
+        let (whole, short) = (Quorum::new(3, 3), Quorum::new(2, 3));
         assert!(whole.with_new_member().holds() && !short.with_new_member().holds());
         assert!(whole.takes_appends() && !short.takes_appends());
     }

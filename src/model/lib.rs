@@ -10,6 +10,7 @@ pub mod attribute;
 pub mod cubefs;
 mod interned;
 pub mod key;
+mod members;
 pub mod own;
 pub mod record;
 mod thin;
@@ -42,6 +43,7 @@ pub use cubefs::volume_parts::{
 };
 pub use interned::InternedList;
 pub use key::{Key, PartitionKey, PartitionKind};
+pub use members::Members;
 pub use own::autopilot::{
     Autopilot, AutopilotSettings, Brake, Cause, Duty, DutyMode, Healing, Hold, LastSizes, Outage,
     PendingMove,

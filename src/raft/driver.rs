@@ -22,7 +22,6 @@ use crate::env::storage::Pair;
 use crate::env::{Batch, Env, Mono, Store, Wall};
 use crate::ids::MasterId;
 use crate::limits;
-use crate::mutants::mutant;
 use raft::eraftpb::{HardState, MessageType};
 use raft::{Config, RawNode, ReadOnlyOption, StateRole};
 use std::collections::{BTreeMap, VecDeque};

@@ -18,6 +18,22 @@ pub struct Peer {
     pub raft_heartbeat: String,
     #[serde(rename = "raftReplica")]
     pub raft_replica: String,
+    #[serde(rename = "type", skip_serializing_if = "PeerType::votes")]
+    pub kind: PeerType,
+}
+
+/// Whether a member votes. Only CubeFS 3.6 has learners, which do not.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub struct PeerType(u8);
+
+impl PeerType {
+    pub const LEARNER: Self = Self(1);
+
+    pub fn votes(&self) -> bool {
+        *self != Self::LEARNER
+    }
 }
 
 /// The machine of a node's address: its ip.

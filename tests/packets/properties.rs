@@ -57,7 +57,7 @@ fn list<T: std::fmt::Debug + Clone>(
 
 fn peer() -> impl Strategy<Value = Peer> {
     (any::<u64>(), text(), text(), text()).prop_map(|(id, addr, raft_heartbeat, raft_replica)| {
-        Peer { id: NodeId(id), addr, raft_heartbeat, raft_replica }
+        Peer { id: NodeId(id), addr, raft_heartbeat, raft_replica, ..Peer::default() }
     })
 }
 

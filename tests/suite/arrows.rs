@@ -344,3 +344,15 @@ fn only_the_gate_removes_a_data_replica() {
         assert_eq!(source.lines.iter().find(removes), None, "{}", source.path);
     }
 }
+
+#[test]
+fn only_members_counts_the_quorum_of_a_partition() {
+    let of_partitions =
+        ["plan/", "master/moves", "master/replicas", "features/recovery", "api/", "view/"];
+    let is_judged = |path: &str| {
+        of_partitions.iter().any(|it| path.starts_with(it)) && !path.contains("small_worlds")
+    };
+    for source in sources().iter().filter(|it| is_judged(&it.path)) {
+        assert_eq!(source.places(|line| line.contains("Quorum::new(")), [""; 0]);
+    }
+}

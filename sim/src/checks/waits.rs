@@ -6,7 +6,7 @@ use super::Violation;
 use super::autopilot::is_in_window;
 use super::ground::Ground;
 use super::slots::is_paused;
-use cfs_master::limits::{GIB, GROUP_VERSION};
+use cfs_master::limits::GIB;
 use cfs_master::master::moves::LeftoverKey;
 use cfs_master::model::{Brake, Duty, Move, PartitionKey, PartitionKind, Phase, QuietKind};
 use cfs_master::plan::autopilot::{Obstacle, record_of};

@@ -29,7 +29,6 @@ use crate::view::data_partition::{
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::{ApiError, errors};
 use crate::wire::task::Subject;
-use cfs_master_base::quorum::Quorum;
 use futures::future::join_all;
 use std::sync::Arc;
 
@@ -589,7 +588,7 @@ async fn without_replica(ctx: &Ctx, partition: &DataPartition) -> Result<Vec<Str
     let hosts = partition.hosts.iter().zip(answers);
     let missing: Vec<String> =
         hosts.filter(|(_, answer)| answer.is_err()).map(|(host, _)| host.clone()).collect();
-    if Quorum::with_down(missing.len(), partition.hosts.len()).holds() {
+    if partition.members().quorum(|host| missing.iter().all(|it| it != host)).holds() {
         return Ok(missing);
     }
     Err(ApiError::param(format!(

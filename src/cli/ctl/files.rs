@@ -13,7 +13,7 @@ use super::{Ctl, Outcome, node};
 use cfs_master::env::tokio::production;
 use cfs_master::features::status::views::{PartitionList, PartitionRow, VolumeRow};
 use cfs_master::go::Time;
-use cfs_master::quorum::Quorum;
+use cfs_master::model::Members;
 use cfs_master::view::units::count;
 use cfs_master::wire::reply::{inert, printable};
 use clap::{ArgGroup, Args};
@@ -222,20 +222,14 @@ async fn partitions(
 
 /// What becomes of a partition. Other nodes that are down may return, so their replicas are not lost.
 fn without(partition: &PartitionRow, nodes: &[String]) -> Effect {
-    let others = |but: &[&str]| {
-        partition
-            .replicas
-            .iter()
-            .filter(|it| !nodes.contains(&it.node) && !but.contains(&&*it.state))
-            .count()
+    let is_left = |node: &str, but: &[&str]| {
+        let mut left = partition.replicas.iter().filter(|it| !nodes.contains(&it.node));
+        left.any(|it| it.node == node && !but.contains(&&*it.state))
     };
-    match Quorum::new(
-        others(&["down", "missing", "unavailable", "stuck"]),
-        partition.replicas.len(),
-    )
-    .holds()
-    {
-        _ if others(&["copying", "missing", "damaged"]) == 0 => Effect::Lost,
+    let hosts = || partition.replicas.iter().map(|it| it.node.as_str());
+    let is_up = |node: &str| is_left(node, &["down", "missing", "unavailable", "stuck"]);
+    match Members::of_voters(hosts()).quorum(is_up).holds() {
+        _ if !hosts().any(|node| is_left(node, &["copying", "missing", "damaged"])) => Effect::Lost,
         true => Effect::Degraded,
         false => Effect::Unavailable,
     }

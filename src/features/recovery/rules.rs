@@ -104,7 +104,8 @@ fn look<P: Partition>(
     };
     let left = stay.iter().filter(lives).map(|host| (*host).clone()).collect();
     let broken = Broken { of, volume, lost: lost.into_iter().cloned().collect(), left };
-    (!broken.lost.is_empty()).then(|| (broken, quorum(partition, stay.len()).holds()))
+    (!broken.lost.is_empty())
+        .then(|| (broken, quorum(partition, |host| stay.iter().any(|it| *it == host)).holds()))
 }
 
 /// Asks the gate about a meta partition ahead of its moves, for the preview.

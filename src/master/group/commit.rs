@@ -10,7 +10,7 @@ use crate::marks::Branch;
 use crate::master::access::{audit, caller};
 use crate::master::group::speculative::Prepared;
 use crate::master::{Master, setting_history};
-use crate::model::{Autopilot, GroupVersion, Key};
+use crate::model::{Autopilot, Key};
 use crate::mutants::mutant;
 use crate::raft::{Draft, ProposeError, Refusal};
 use crate::state::{Outcome, State, Stored, Txn};

@@ -1,7 +1,7 @@
 //! Turns on what protects data, wherever no operator has decided about it.
 
 use crate::master::Master;
-use crate::model::{Autopilot, Duty, DutyMode, GroupVersion, Key, Scrub};
+use crate::model::{Autopilot, Duty, DutyMode, Key, Scrub};
 use crate::mutants::mutant;
 use crate::state::State;
 

@@ -11,8 +11,8 @@ use crate::plan::cluster::Cluster;
 use crate::plan::moves::MoveChange;
 use crate::plan::moves::allowed::is_healthy;
 use crate::plan::moves::gate::{Basis, permit};
+use crate::plan::volumes::partition::Partition;
 use crate::wire::reply::{ApiError, errors};
-use cfs_master_base::quorum::Quorum;
 
 /// Ends this move now.
 ///
@@ -72,9 +72,6 @@ fn replaced<'a>(cluster: &Cluster<'_>, mv: &'a Move) -> Option<&'a str> {
     let is_leaving =
         (mv.kind, mv.task, mv.phase) == (PartitionKind::Data, Task::Relay, Phase::Leaving);
     let dp = cluster.state.data_partitions.get(&mv.partition).filter(|_| is_leaving)?;
-    let healthy: Vec<&String> =
-        dp.hosts.iter().filter(|it| **it != mv.from && is_healthy(cluster, dp, it)).collect();
-    (healthy.contains(&&mv.to.addr)
-        && Quorum::new(healthy.len(), dp.hosts.len()).has_every_commit())
-    .then_some(&mv.from)
+    let stays = |host: &str| host != mv.from && dp.has_host(host) && is_healthy(cluster, dp, host);
+    (stays(&mv.to.addr) && dp.members().quorum(stays).has_every_commit()).then_some(&mv.from)
 }

@@ -8,7 +8,6 @@ use crate::model::Move;
 use crate::model::cubefs::pools::MEMORY_STORE;
 use crate::plan::moves::{Answer, Ask};
 use crate::plan::volumes::partition::Partition;
-use crate::quorum::Quorum;
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors};
@@ -64,7 +63,7 @@ async fn force_out(
             done(hosts.remove(host, &member, true).await)?;
         }
     }
-    if !Quorum::new(via.len(), mp.hosts.iter().filter(|it| stays(it)).count()).holds() {
+    if !mp.members().without(&peer.addr).quorum(|host| via.iter().any(|it| it == host)).holds() {
         return Ok(());
     }
     let past = state.past_moves.values().filter(|it| (it.kind, it.partition) == mp.key());

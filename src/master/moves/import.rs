@@ -1,16 +1,16 @@
 //! Decommissions that a Go master has stored: a new leader creates their moves.
 
 use super::replicas::{asked, start, stray};
-use crate::ids::{PartitionId, Term};
+use crate::ids::Term;
 use crate::limits;
 use crate::master::Master;
 use crate::model::{
-    Actor, DataPartition, DecommissionStatus, DecommissionType, Key, Leftover, Move, PartitionKind,
+    Actor, DataPartition, DecommissionStatus, DecommissionType, Leftover, Move, PartitionKind,
     Phase, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
 use crate::plan::moves::fields;
-use crate::state::{State, Txn};
+use crate::state::State;
 use crate::wire::peer::Peer;
 
 /// The step of v3.5.3 at which the new one of one or two replicas exists.

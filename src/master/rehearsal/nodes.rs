@@ -129,8 +129,11 @@ impl Engine {
         let key = (P::KIND, record.id());
         let mut up =
             Vec::from_iter(record.hosts().iter().filter(|it| self.world.serves(it, key.1)));
-        let is_joining = self.state.moves.get(&key).is_some_and(|mv| mv.phase == Phase::Creating);
-        let has_quorum = quorum(record, up.len() + usize::from(is_joining)).holds();
+        let joining = self.state.moves.get(&key).filter(|mv| mv.phase == Phase::Creating);
+        let votes = |host: &str| {
+            up.iter().any(|it| *it == host) || joining.is_some_and(|mv| mv.to.addr == host)
+        };
+        let has_quorum = quorum(record, votes).holds();
         up.retain(|it| is_complete(&self.state, key, it));
         let harm = match up.len() {
             0 => Some(Harm::NoReplica),

@@ -42,8 +42,8 @@ pub(crate) struct Comparison {
 }
 
 impl Comparison {
-    pub fn compared(&self) -> usize {
-        self.samples.len()
+    pub fn includes(&self, host: &str) -> bool {
+        self.samples.contains_key(host)
     }
 
     /// Whether the new replica agrees with a right one. `None`: it is too early to tell.

@@ -265,9 +265,8 @@ fn note(master: &Master, partition: &impl Partition, volume: VolumeId, mut seen:
     if !was_failing && reports.probed.failure(key).is_some() {
         probes.search_hosts(&moment.view(reports), partition);
     }
-    let is_down = |host: &&String| reports.liveness(kind, host, moment.now) == Liveness::Inactive;
-    let up = partition.hosts().len() - partition.hosts().iter().filter(is_down).count();
-    if !quorum(partition, up).holds() {
+    let may_be_up = |host: &str| reports.liveness(kind, host, moment.now) != Liveness::Inactive;
+    if !quorum(partition, may_be_up).holds() {
         reports.probed.forget_lags(key);
     }
 }

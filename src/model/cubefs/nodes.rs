@@ -97,6 +97,7 @@ impl DataNode {
             addr: self.addr.clone(),
             raft_heartbeat: self.heartbeat_port.clone(),
             raft_replica: self.replica_port.clone(),
+            ..Peer::default()
         }
     }
 }
@@ -147,6 +148,7 @@ impl MetaNode {
             addr: self.addr.clone(),
             raft_heartbeat: self.heartbeat_port.clone(),
             raft_replica: self.replica_port.clone(),
+            ..Peer::default()
         }
     }
 }

@@ -4,9 +4,8 @@ use super::planner::Planner;
 use super::{DAY_SECS, Senses};
 use crate::cluster::Cluster;
 use crate::cluster::maintenance::quiet;
-use crate::model::{Autopilot, Brake, Duty, GroupVersion, QuietKind};
+use crate::model::{Autopilot, Brake, Duty, QuietKind};
 use crate::mutants::mutant;
-use crate::state::State;
 use std::time::Duration;
 
 /// A new leader watches the nodes for this long after it has asked all of them.

@@ -13,8 +13,8 @@ use crate::model::{Autopilot, Brake, Outage, PartitionKind};
 use crate::mutants::mutant;
 use crate::placement::machine;
 use crate::placement::racks::name_or_default;
-use crate::quorum::Quorum;
-use crate::volumes::partition::{Partition, leader, live_hosts, members};
+use crate::volumes::partition::live_quorum;
+use crate::volumes::partition::{Partition, leader, members};
 use cfs_master_base::marks::Branch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -235,8 +235,7 @@ fn still_leads(cluster: &Cluster<'_>, addr: &str) -> bool {
         addr: &str,
         partitions: impl Iterator<Item = &'a Arc<P>>,
     ) -> bool {
-        let can_elect =
-            |it: &&P| Quorum::new(live_hosts(cluster, *it).len(), it.hosts().len()).holds();
+        let can_elect = |it: &&P| live_quorum(cluster, *it).holds();
         let witnesses: Vec<&P> =
             partitions.take(WITNESSES_MAX).map(|it| &**it).filter(can_elect).collect();
         let mut silent = witnesses.iter().filter(|it| leader(cluster, **it).is_none());

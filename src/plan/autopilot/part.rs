@@ -9,6 +9,7 @@ use crate::model::{
     Cause, DecommissionStatus, Duty, Freeze, MediaType, PartitionKey, PartitionKind, Phase,
     RestoreReplica, Volume,
 };
+use crate::model::{InternedList, Members};
 use crate::moves::disks::has_failed;
 use crate::moves::precedence::{Rank, yields};
 use crate::moves::room::size_of;
@@ -20,9 +21,12 @@ use crate::quorum::Quorum;
 use crate::state::State;
 use crate::volumes::partition::{Partition, is_lost, is_stuck, life_of};
 use crate::volumes::volume::may_be_removed;
+use crate::wire::peer::Peer;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Replica {
+    /// Its position among the hosts.
+    host: usize,
     pub node: usize,
     pub disk: Option<usize>,
     pub is_live: bool,
@@ -52,6 +56,8 @@ pub(super) struct Part<'a> {
     pub media: MediaType,
     /// Bytes on disk, or an estimate of a meta replica's memory.
     pub size: u64,
+    hosts: &'a InternedList<String>,
+    peers: &'a InternedList<Peer>,
     /// In the order of the hosts.
     pub replicas: Vec<Replica>,
     /// How many its record asks for.
@@ -71,7 +77,8 @@ impl Part<'_> {
 
     /// Its raft group, if such replicas count as up.
     pub fn quorum(&self, is_up: impl Fn(&Replica) -> bool) -> Quorum {
-        Quorum::new(self.replicas.iter().filter(|it| is_up(it)).count(), self.replicas.len())
+        Members::new(self.hosts, self.peers)
+            .quorum(|addr| self.replicas.iter().any(|it| self.hosts[it.host] == addr && is_up(it)))
     }
 
     pub fn on(&self, node: usize) -> Option<Replica> {
@@ -142,6 +149,8 @@ impl<'a> Layout<'a> {
                     volume: state.volumes.get(&dp.vol_id)?,
                     media: dp.effective_media_type(cluster.rules.legacy_media_type),
                     size: size_of(cluster, id),
+                    hosts: &dp.hosts,
+                    peers: &dp.peers,
                     replicas: self.replicas(&**dp, |host| dp.disk_on(host).unwrap_or_default())?,
                     count: dp.replica_num.into(),
                     is_plain: may_resize && is_unmarked,
@@ -158,6 +167,8 @@ impl<'a> Layout<'a> {
                     volume: state.volumes.get(&mp.vol_id)?,
                     media: MediaType::UNSPECIFIED,
                     size: self.memory.of(cluster, mp),
+                    hosts: &mp.hosts,
+                    peers: &mp.peers,
                     replicas: self.replicas(&**mp, |_| "")?,
                     count: mp.replica_num.into(),
                     is_plain,
@@ -177,7 +188,7 @@ impl<'a> Layout<'a> {
     ) -> Option<Vec<Replica>> {
         let (cluster, id) = (&self.cluster, partition.id());
         let reported = partition.reported(cluster.reports);
-        let replica = |host: &String| {
+        let replica = |(position, host): (usize, &String)| {
             let (at, path) = (self.position(P::KIND, host)?, disk_on(host));
             let (node, report) = (&self.nodes[at], reported.and_then(|it| it.replica(host)));
             let is_up = node.is_up && life_of::<P>(cluster, report, host) == Life::Live;
@@ -200,6 +211,7 @@ impl<'a> Layout<'a> {
             let leads = is_live && report.is_some_and(|it| it.is_leader);
             let is_assumed = is_live && report.is_some_and(|it| it.assumed);
             Some(Replica {
+                host: position,
                 node: at,
                 disk: node.disk(path),
                 is_live,
@@ -209,7 +221,7 @@ impl<'a> Layout<'a> {
                 fault,
             })
         };
-        partition.hosts().iter().map(replica).collect()
+        partition.hosts().iter().enumerate().map(replica).collect()
     }
 
     /// The replica that is replaced first: a dead one.

@@ -8,9 +8,9 @@ use crate::cluster::liveness::Liveness;
 use crate::cluster::replica_life::Life;
 use crate::ids::PartitionId;
 use crate::integrity::copies::is_complete;
+use crate::model::Members;
 use crate::model::{
-    DataPartition, Displaced, InternedList, Move, PartitionKey, PartitionKind, PartitionStatus,
-    PastMove, Phase,
+    DataPartition, Displaced, Move, PartitionKey, PartitionKind, PartitionStatus, PastMove, Phase,
 };
 use crate::moves::fence;
 use crate::mutants::mutant;
@@ -21,7 +21,7 @@ use crate::quorum::Quorum;
 use crate::state::State;
 use crate::volumes::data_partition::{leader, life, live_hosts};
 pub use crate::volumes::partition::has_unheard_hosts;
-use crate::volumes::partition::{Partition, count_hosts, counts_since, members, spread};
+use crate::volumes::partition::{Partition, counts_since, members, spread};
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors, no_node};
 use std::time::Duration;
@@ -129,16 +129,14 @@ pub fn expelled_by(
     let live = live_hosts(cluster, dp);
     // Most hosts have dropped it by force, and the others have missed that.
     let behind = counting(cluster, dp, addr, true);
-    let of_hosts = |up: usize| Quorum::new(up, dp.hosts.len());
-    if of_hosts(counting(cluster, dp, addr, false).len()).holds() && !behind.is_empty() {
+    let (hosts, dropped) = (dp.members(), counting(cluster, dp, addr, false));
+    if hosts.quorum(|host| dropped.contains(&host)).holds() && !behind.is_empty() {
         return Some((owned(behind), true));
     }
-    let members = live
-        .iter()
-        .filter_map(|host| members(cluster.reports, dp, host))
-        .map(InternedList::len)
-        .max()?;
-    if of_hosts(live.len()).holds() && !Quorum::new(live.len(), members).holds() {
+    let lists = live.iter().filter_map(|host| members(cluster.reports, dp, host));
+    let voters = lists.map(|peers| Members::of_peers(peers).voters()).max()?;
+    let is_live = |host: &str| live.contains(&host);
+    if hosts.quorum(is_live).holds() && !hosts.quorum_among(voters, is_live).holds() {
         return Some((owned(live), true));
     }
     (live.len() == dp.hosts.len() && !behind.is_empty()).then(|| (owned(behind), false))
@@ -280,13 +278,14 @@ pub fn majority_is_left(
         .and_then(|leader| members(cluster.reports, dp, &leader))
         .cloned()
         .unwrap_or_default();
-    let staying = || members.iter().filter(|peer| peer.addr != addr);
-    let holders = staying().filter(|peer| dp.has_host(&peer.addr)).count();
-    match Quorum::new(holders, staying().count()).holds() || members.is_empty() {
+    let staying = Members::of_peers(&members).without(addr);
+    let group = staying.quorum(|member| dp.has_host(member));
+    match group.holds() || members.is_empty() {
         true => Ok(()),
         false => Err(ApiError::internal(format!(
-            "without {addr}, only {holders} of {} raft members would have a replica: the members without one are removed first",
-            staying().count()
+            "without {addr}, only {} of {} raft members would have a replica: the members without one are removed first",
+            group.up(),
+            staying.voters()
         ))),
     }
 }
@@ -367,8 +366,9 @@ pub fn may_lose(
             None => format!("too few other replicas are live: start the node or replace the replica on {down} first"),
         }))
     };
-    let quorum = Quorum::size(dp.replica_num.into());
-    if dp.replica_num >= 3 && others.len() < quorum {
+    let wanted = usize::from(dp.replica_num);
+    if wanted >= 3 && !dp.members().quorum_among(wanted, |host| others.contains(&host)).holds() {
+        let quorum = Quorum::size(wanted);
         return refused(format!(
             " liveReplicas len:{} [[{}]] not satisify qurom {quorum} ",
             others.len(),
@@ -410,13 +410,15 @@ pub fn may_be_replaced(
 /// of a single replica always waits for its second one. `None`: hosts decide it that this new leader
 /// has not heard of yet.
 pub fn keeps_majority(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<bool> {
-    let (live, unheard) = count_hosts(cluster, dp);
-    let enough =
-        |up: usize| Quorum::new(up, dp.hosts.len()).with_new_member().holds() || dp.hosts.len() < 2;
-    if enough(live) || mutant!("a replica is added where most are down") {
+    let members = dp.members();
+    let enough = |counts: fn(Life) -> bool| {
+        let group = members.quorum(|host| counts(life(cluster, dp, host)));
+        group.with_new_member().holds() || members.voters() < 2
+    };
+    if enough(|life| life == Life::Live) || mutant!("a replica is added where most are down") {
         return Some(true);
     }
-    (!enough(live + unheard)).then_some(false)
+    (!enough(|life| life != Life::Dead)).then_some(false)
 }
 
 /// May the partition get a replica on `addr`?

@@ -22,7 +22,6 @@ use crate::model::{Cause, DataPartition, Duty, Ending, Move, PartitionKind, Phas
 use crate::moves::fence::{self, APPENDS_CONTINUE};
 use crate::moves::waits::Reason;
 use crate::mutants::mutant;
-use crate::quorum::Quorum;
 use crate::volumes::partition::{is_stuck, life, may_be_loading};
 use crate::volumes::volume::may_be_removed;
 use crate::wire::reply::ApiError;
@@ -340,7 +339,7 @@ fn electing(view: &View<'_>, dp: &DataPartition) -> Action {
     if all == 1 && !live.is_empty() && life(cluster, dp, &mv.to.addr) == Life::Dead {
         return lost(view);
     }
-    let is_spare = Quorum::new(live.len(), all).holds();
+    let is_spare = view.old_quorum().holds();
     let left = secs_left(mv.since, renewal_secs(cluster.reports, cluster.now), cluster.wall_secs);
     if all == 1 && !live.is_empty() && left > 0 {
         let (from, to) = (mv.from.clone(), mv.to.addr.clone());
@@ -383,7 +382,7 @@ fn retracting(view: &View<'_>, dp: &DataPartition) -> Action {
     match view.leader().filter(|_| all > 1 && !view.needs_target()) {
         Some(leader) => Action::Ask(permit.remove(vec![leader], peer, false)),
         // Force would restore no quorum, and the target may have overwrites that the live hosts lack.
-        None if !Quorum::new(live.len(), all).holds() => view.needed(),
+        None if !view.old_quorum().holds() => view.needed(),
         None => Action::Ask(permit.forget(live, peer)),
     }
 }

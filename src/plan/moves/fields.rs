@@ -6,8 +6,8 @@
 use super::movable::{Stamp, is_relieved};
 use super::{MoveChange, ROLLBACKS_MAX};
 use crate::model::{
-    Actor, Cause, DataPartition, DecommissionDisk, DecommissionStatus as Status,
-    DecommissionStatusRecord, DecommissionType, Ending, Move, Origin, Phase, RestoreReplica, Task,
+    Actor, DataPartition, DecommissionDisk, DecommissionStatus as Status, DecommissionStatusRecord,
+    DecommissionType, Ending, Move, Phase, RestoreReplica, Task,
 };
 use crate::wire::reply::ApiError;
 

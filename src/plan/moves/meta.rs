@@ -26,7 +26,6 @@ use crate::cluster::replica_life::Life;
 use crate::model::own::move_details::Proof;
 use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
 use crate::moves::waits::Reason;
-use crate::quorum::Quorum;
 use crate::volumes::partition::{Partition, life, runs_raft};
 use crate::volumes::volume::may_be_removed;
 
@@ -385,12 +384,11 @@ fn repairing(view: &View<'_>, mp: &MetaPartition) -> Action {
         return wait;
     }
     // What is acknowledged is on a majority, and so on one of these.
-    match view.old_hosts() {
-        (from, all) if Quorum::new(from.len(), all).has_every_commit() => {
-            Action::Ask(Ask::Verify { from })
-        }
-        _ => wait(Reason::TooFewSources),
+    if !view.old_quorum().has_every_commit() {
+        return wait(Reason::TooFewSources);
     }
+    let (from, _) = view.old_hosts();
+    Action::Ask(Ask::Verify { from })
 }
 
 fn retracting(view: &View<'_>, mp: &MetaPartition) -> Action {

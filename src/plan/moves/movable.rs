@@ -10,6 +10,7 @@ use crate::cluster::capability::members;
 use crate::cluster::replica_life::Life;
 use crate::cluster::reports::Replica;
 use crate::ids::Term;
+use crate::model::Members;
 use crate::model::{
     Ending, Evidence, FailedAttempt, Leftover, Move, PartitionKind, Phase, StepTaken, Task,
 };
@@ -173,10 +174,16 @@ impl<'a, P: Movable> MoveOf<'a, P> {
         (old.clone().filter(lives).cloned().collect(), old.count())
     }
 
+    /// The raft group without the new member.
+    pub(super) fn old_quorum(&self) -> Quorum {
+        let Some(partition) = self.partition else { return Members::default().quorum(|_| false) };
+        let old = partition.members().without(&self.mv.to.addr);
+        old.quorum(|host| life(&self.cluster, partition, host) == Life::Live)
+    }
+
     /// Does the raft group lack its majority while the new member is silent?
     pub(super) fn needs_target(&self) -> bool {
-        let (live, all) = self.old_hosts();
-        let old = Quorum::new(live.len(), all);
+        let (old, (_, all)) = (self.old_quorum(), self.old_hosts());
         let group =
             if mutant!("a new member does not count") { old } else { old.with_new_member() };
         all > 1 && !group.holds()

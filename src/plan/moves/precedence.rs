@@ -14,8 +14,8 @@ use crate::model::{
 };
 use crate::moves::waits::Reason;
 use crate::mutants::mutant;
-use crate::quorum::Quorum;
 use crate::state::State;
+use crate::volumes::partition::Partition;
 use crate::volumes::partition::life;
 
 /// The most urgent one is the highest.
@@ -81,13 +81,14 @@ pub fn is_stalled(state: &State, mv: &Move) -> bool {
     let dp = state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data);
     let Some(dp) = dp else { return false };
     let is_down =
-        |host: &&String| state.autopilot.as_ref().is_some_and(|it| it.outages.contains_key(*host));
-    let mut down = dp.hosts.iter().filter(is_down);
+        |host: &str| state.autopilot.as_ref().is_some_and(|it| it.outages.contains_key(host));
     mv.is_paused
         || match mv.phase {
             _ if mv.raft_force => mv.phase == Phase::Waiting && mv.failures > 0,
-            Phase::Waiting => mv.failures > 0 || down.any(|host| *host != mv.from),
-            _ => !Quorum::with_down(down.count(), dp.hosts.len()).holds(),
+            Phase::Waiting => {
+                mv.failures > 0 || dp.hosts.iter().any(|host| *host != mv.from && is_down(host))
+            }
+            _ => !dp.members().quorum(|host| !is_down(host)).holds(),
         }
 }
 

@@ -7,8 +7,8 @@ use super::{Action, Answer, Ask, MoveChange, PATIENCE_SECS};
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, VolumeId};
 use crate::model::{
-    Actor, DataPartition, Ending, GroupVersion, PartitionStatus, Phase, ReplicaDisk,
-    RestoreReplica, Task, Volume, VolumeStatus,
+    Actor, DataPartition, Ending, PartitionStatus, Phase, ReplicaDisk, RestoreReplica, Task,
+    Volume, VolumeStatus,
 };
 use crate::volumes::partition::Partition;
 use crate::wire::peer::Peer;

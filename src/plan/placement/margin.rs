@@ -3,6 +3,7 @@
 use crate::cluster::Cluster;
 use crate::cluster::replica_life::Life;
 use crate::integrity::copies::is_complete;
+use crate::model::Members;
 use crate::model::{PartitionKind, Volume};
 use crate::placement::racks::Rack;
 use crate::quorum::Quorum;
@@ -40,10 +41,11 @@ impl Margin {
         Self { working: self.working.min(other.working), whole: self.whole.min(other.whole) }
     }
 
-    fn of_nodes<P: Partition>(partition: &P, live: usize) -> Self {
+    fn of_nodes<P: Partition>(partition: &P, is_copy: impl Fn(&str) -> bool) -> Self {
+        let copies = partition.hosts().iter().filter(|host| is_copy(host)).count();
         Self {
-            working: quorum(partition, live).spare().unwrap_or(0),
-            whole: live.saturating_sub(1),
+            working: quorum(partition, is_copy).spare().unwrap_or(0),
+            whole: copies.saturating_sub(1),
         }
     }
 
@@ -113,16 +115,19 @@ pub(crate) fn of_places<'a, P: Partition, T: PartialEq>(
     let is_copy = |(host, life): &(&str, Life)| {
         *life != Life::Dead && is_complete(cluster.state, (P::KIND, partition.id()), host)
     };
-    let copies = lives(cluster, partition).filter(is_copy);
-    let places =
-        Vec::from_iter(copies.map(|(host, _)| place(Rack::of(cluster.state, P::KIND, host))));
-    Margin::of_nodes(partition, places.len()).among(places.iter())
+    let copies = Vec::from_iter(lives(cluster, partition).filter(is_copy).map(|(host, _)| host));
+    let places = copies.iter().map(|host| place(Rack::of(cluster.state, P::KIND, host)));
+    Margin::of_nodes(partition, |host| copies.contains(&host)).among(places)
 }
 
 impl Margins {
-    /// Those of a partition of which so many replicas live, whichever they are.
-    pub fn of<P: Partition>(cluster: &Cluster<'_>, partition: &P, live: usize) -> Self {
-        let nodes = Margin::of_nodes(partition, live);
+    /// Those of a partition of which these hosts have a complete replica.
+    pub fn of<P: Partition>(
+        cluster: &Cluster<'_>,
+        partition: &P,
+        is_copy: impl Fn(&str) -> bool,
+    ) -> Self {
+        let nodes = Margin::of_nodes(partition, is_copy);
         let zones = partition.hosts().iter().map(|it| Rack::of(cluster.state, P::KIND, it).zone);
         Self { nodes, zones: nodes.among(zones) }
     }
@@ -133,18 +138,13 @@ impl Margins {
     }
 }
 
-/// Replicas without which the raft group of a partition stands still.
-pub fn majority<P: Partition>(partition: &P) -> usize {
-    Quorum::size(members(partition))
-}
-
-/// The raft group of a partition of which so many replicas are up.
-pub fn quorum<P: Partition>(partition: &P, up: usize) -> Quorum {
-    Quorum::new(up, members(partition))
-}
-
-fn members<P: Partition>(partition: &P) -> usize {
-    partition.peers().len().max(partition.hosts().len())
+/// The raft group of a partition while these hosts are up. A recorded peer that is no host votes too, and is down.
+pub fn quorum<P: Partition>(partition: &P, is_up: impl Fn(&str) -> bool) -> Quorum {
+    let (members, peers) = (partition.members(), partition.peers());
+    if peers.len() <= members.voters() {
+        return members.quorum(is_up);
+    }
+    members.quorum_among(members.voters().max(Members::of_peers(peers).voters()), is_up)
 }
 
 #[cfg(test)]
@@ -187,7 +187,9 @@ mod tests {
         let mut on = |hosts: [(u64, u64); 3], live| {
             partition.hosts = hosts.map(|(set, node)| data_addr(set, node)).to_vec().into();
             partition.peers.truncate(3);
-            let Margins { nodes, zones } = Margins::of(&world.view(), &partition, live);
+            let Margins { nodes, zones } = Margins::of(&world.view(), &partition, |host| {
+                partition.hosts.iter().take(live).any(|it| it == host)
+            });
             [nodes.working, nodes.whole, zones.working, zones.whole]
         };
         assert_eq!(on([(1, 1), (1, 2), (1, 3)], 3), [1, 2, 0, 0]);

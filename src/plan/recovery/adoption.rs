@@ -21,9 +21,9 @@ use crate::cluster::reports::NodeKey;
 use crate::cluster::{Cluster, capability};
 use crate::ids::{NodeId, PartitionId, VolumeId};
 use crate::limits::{GIB, NODE_LOADS_WITHIN};
+use crate::model::Members;
 use crate::model::{PartitionKey, PartitionKind, Volume};
 use crate::mutants::mutant;
-use crate::quorum::Quorum;
 use crate::state::State;
 use crate::volumes::partition::{Partition, may_be_loading};
 use crate::wire::peer::Peer;
@@ -394,9 +394,8 @@ impl Making<'_> {
             }
             let mut group = seen.group.clone();
             // Most of its members lack it, so it elects no leader: `recover` makes it work again.
-            let is_remnant =
-                !Quorum::with_down(seen.lacking(cluster, kind).count(), group.members.len())
-                    .holds();
+            let may_hold = |addr: &str| seen.lacking(cluster, kind).all(|it| it.addr != addr);
+            let is_remnant = !Members::of_peers(&group.members).quorum(may_hold).holds();
             let takes_any =
                 kind == PartitionKind::Data && (force || is_remnant) && !group.members.is_empty();
             if !seen.has_leader && (is_recorded || !takes_any) {

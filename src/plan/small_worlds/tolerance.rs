@@ -18,7 +18,7 @@ fn a_quorum_is_the_least_size_at_which_any_two_sets_meet() {
         let size = (1..).find(|it| always_meet(*it, *it)).unwrap();
         assert_eq!(Quorum::size(members), size);
         for up in 0..=members {
-            let group = Quorum::with_down(members - up, members);
+            let group = Quorum::new(up, members);
             let spare = (0..=up).rfind(|more| always_meet(up - more, up - more));
             assert_eq!((group.holds(), group.spare()), (spare.is_some(), spare), "{group:?}");
             assert_eq!(group.has_every_commit(), always_meet(up, size), "{group:?}");

@@ -4,6 +4,7 @@ pub use super::partition::{
     Assessment, Findings, ReplicaState, forbids_proto_0, leader, life, live_hosts, lost_its_leader,
 };
 use super::partition::{Partition, count_assessed, is_stuck, life_of};
+use super::partition::{assessed_life, live_quorum};
 use super::read_only::meta_reason;
 use crate::cluster::replica_life::Life;
 use crate::cluster::reports::{MetaPartitionReports, MetaReplica, Reports};
@@ -13,7 +14,6 @@ use crate::limits::INODE_MAX;
 use crate::model::{Freeze, MetaPartition, PartitionStatus, Volume};
 use crate::mutants::mutant;
 use crate::placement::usable::{meta_node_over_threshold, meta_node_writable};
-use crate::quorum::Quorum;
 use crate::state::State;
 use crate::wire::reply::{ApiError, errors};
 use std::sync::Arc;
@@ -58,11 +58,14 @@ pub fn assess(
     let leader = leading.map(|r| r.addr.clone());
 
     // A rebuilt raft group has a single member at first.
-    let members = usize::from(partition.replica_num).min(partition.hosts.len());
+    let members = partition.members();
+    let voters = members.voters().min(partition.replica_num.into());
+    let may_live =
+        |host: &str| assessed_life::<MetaPartition>(cluster, &replicas, host) != Life::Dead;
     let mut wants_split = false;
     let status = if partition.freeze != Freeze::NONE {
         partition.status
-    } else if !Quorum::new(live + unknown, members).holds() {
+    } else if !members.quorum_among(voters, may_live).holds() {
         PartitionStatus::UNAVAILABLE
     } else {
         // The leader's status, else the stored one under a new master, else the last replica's.
@@ -199,7 +202,7 @@ pub fn has_agreed(cluster: &Cluster<'_>, partition: &MetaPartition, end: u64) ->
         replica.is_some_and(|it| it.contents.end == end && it.contents.max_inode_id <= end)
     };
     leader(cluster, partition).is_some()
-        && Quorum::new(live.len(), partition.hosts.len()).holds()
+        && live_quorum(cluster, partition).holds()
         && live.iter().all(has_end)
 }
 

@@ -10,12 +10,14 @@ use crate::cluster::{Cluster, Moment};
 use crate::ids::{PartitionId, VolumeId};
 use crate::integrity::copies::is_complete;
 use crate::limits::{NODE_LOADS_WITHIN, NODE_REPLY_TIMEOUT};
+use crate::model::Members;
 use crate::model::{
     DataPartition, InternedList, MediaType, MetaPartition, PartitionKey, PartitionKind,
     PartitionStatus,
 };
 use crate::mutants::mutant;
 use crate::placement::margin::{Margins, of_places, quorum};
+use crate::quorum::Quorum;
 use crate::wire::peer::Peer;
 use imbl::OrdMap;
 use std::collections::BTreeMap;
@@ -41,6 +43,10 @@ pub trait Partition: Sized + 'static {
 
     fn key(&self) -> PartitionKey {
         (Self::KIND, self.id())
+    }
+
+    fn members(&self) -> Members<'_> {
+        Members::new(self.hosts(), self.peers())
     }
 
     /// What the replica on this node reported.
@@ -302,29 +308,33 @@ pub fn has_unheard_hosts<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> 
         && lives(cluster, partition).any(|(_, life)| life == Life::Unknown)
 }
 
-/// How many hosts have a replica that lives, and how many a new leader has not heard of yet.
-pub(crate) fn count_hosts<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> (usize, usize) {
-    count(lives(cluster, partition).map(|(_, life)| life))
+/// Whether the replica on `host` lives, from what is known of the reported `replicas`.
+pub fn assessed_life<P: Partition>(
+    cluster: &Cluster<'_>,
+    replicas: &[ReplicaState],
+    host: &str,
+) -> Life {
+    let replica = replicas.iter().find(|replica| *replica.addr == *host);
+    replica.map_or_else(|| life_of::<P>(cluster, None, host), |replica| replica.life)
 }
 
-/// The same from what is known of the reported replicas.
+/// How many hosts have a replica that lives, and how many a new leader has not heard of yet.
 pub(crate) fn count_assessed<P: Partition>(
     cluster: &Cluster<'_>,
     partition: &P,
     replicas: &[ReplicaState],
 ) -> (usize, usize) {
-    count(partition.hosts().iter().map(|host| {
-        let replica = replicas.iter().find(|replica| *replica.addr == **host);
-        replica.map_or_else(|| life_of::<P>(cluster, None, host), |replica| replica.life)
-    }))
-}
-
-fn count(lives: impl Iterator<Item = Life>) -> (usize, usize) {
+    let lives = partition.hosts().iter().map(|host| assessed_life::<P>(cluster, replicas, host));
     lives.fold((0, 0), |(live, unknown), life| match life {
         Life::Live => (live + 1, unknown),
         Life::Unknown => (live, unknown + 1),
         Life::Dead => (live, unknown),
     })
+}
+
+/// The raft group, with the replicas that are known to live.
+pub fn live_quorum<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> Quorum {
+    partition.members().quorum(|host| life(cluster, partition, host) == Life::Live)
 }
 
 fn lives_on<P: Partition>(cluster: &Cluster<'_>, replica: &Replica<P::Contents>) -> bool {
@@ -498,18 +508,30 @@ impl Findings {
                 && partition.has_host(&it.addr)
         };
         let copies = living.saturating_sub(seen.replicas.iter().filter(is_no_copy).count());
-        let mut margins = Margins::of(&moment.view(reports), partition, copies);
+        let (cluster, hosts) = (moment.view(reports), partition.hosts().len());
+        let life = |host: &str| assessed_life::<P>(&cluster, &seen.replicas, host);
+        // Most partitions have all their replicas, so the counts save a look at each.
+        let has_quorum =
+            quorum(partition, |host| living == hosts || life(host) != Life::Dead).holds();
+        let is_copy = |host: &str| {
+            copies == hosts
+                || match life(host) {
+                    Life::Live => is_complete(&moment.state, (P::KIND, id), host),
+                    life => life == Life::Unknown,
+                }
+        };
+        let mut margins = Margins::of(&cluster, partition, is_copy);
         // Only then does it matter which hosts have them.
-        if (2..partition.hosts().len()).contains(&copies) {
-            margins.zones = of_places(&moment.view(reports), partition, |it| it.zone);
+        if (2..hosts).contains(&copies) {
+            margins.zones = of_places(&cluster, partition, |it| it.zone);
         }
         self.margins = self.margins.min(margins);
-        let is_leaderless = lost_its_leader(&moment.view(reports), partition);
+        let is_leaderless = lost_its_leader(&cluster, partition);
         if is_leaderless {
             self.without_leader.push(id);
         }
         let trouble = match living {
-            _ if !quorum(partition, living).holds() => Some(Trouble::NoMajority),
+            _ if !has_quorum => Some(Trouble::NoMajority),
             _ if is_leaderless => Some(Trouble::NoLeader),
             _ if copies < wanted => Some(Trouble::Short),
             _ => None,

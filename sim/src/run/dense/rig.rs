@@ -12,10 +12,8 @@ use cfs_master::config::Config;
 use cfs_master::embedded::Embedded;
 use cfs_master::env::Clock;
 use cfs_master::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
-use cfs_master::limits::GROUP_VERSION;
 use cfs_master::model::{
-    Counter, DataNode, DataPartition, GroupVersion, MediaType, NodeSet, ReplicaDisk, StorageClass,
-    Volume, Zone,
+    Counter, DataNode, DataPartition, MediaType, NodeSet, ReplicaDisk, StorageClass, Volume, Zone,
 };
 use cfs_master::state::{State, Txn};
 use serde_json::{Value, json};

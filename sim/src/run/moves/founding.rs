@@ -7,10 +7,10 @@ use crate::run::setup::options::Options;
 use crate::run::setup::parts::VOLUMES;
 use crate::world::entropy::Stream;
 use cfs_master::ids::{NodeId, NodeSetId, VolumeId};
-use cfs_master::limits::{DATA_PARTITION_SIZE_DEFAULT, GIB, GROUP_VERSION, INODE_MAX};
+use cfs_master::limits::{DATA_PARTITION_SIZE_DEFAULT, GIB, INODE_MAX};
 use cfs_master::model::{
-    Autopilot, ClusterValue, Counter, DataNode, Duty, DutyMode, GroupVersion, MediaType, MetaNode,
-    NodeSet, StorageClass, Volume, Zone,
+    Autopilot, ClusterValue, Counter, DataNode, Duty, DutyMode, MediaType, MetaNode, NodeSet,
+    StorageClass, Volume, Zone,
 };
 use cfs_master::state::Txn;
 use std::collections::{BTreeMap, BTreeSet};

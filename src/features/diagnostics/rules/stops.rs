@@ -3,6 +3,7 @@
 
 use super::writable::takers;
 use crate::ids::{PartitionId, VolumeId};
+use crate::model::Members;
 use crate::model::{InternedList, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
@@ -12,7 +13,6 @@ use crate::plan::integrity::copies::is_complete;
 use crate::plan::placement::margin::quorum;
 use crate::plan::recovery::unrecorded::{unrecorded, was_restored};
 use crate::plan::volumes::partition::{Partition, life, lives};
-use cfs_master_base::quorum::Quorum;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many further nodes are named that could stop too.
@@ -77,15 +77,15 @@ fn look<P: Partition>(
     stopping: &[&str],
     gone: &[&str],
 ) -> Option<Blocked> {
-    let left = left(cluster, partition, gone).len();
+    let left = left(cluster, partition, gone);
     let goes = |host: &&String| stopping.contains(&host.as_str());
     // Also where the replicas in question seem to be down: they may be back, and are needed.
-    (!quorum(partition, left).holds()).then(|| Blocked {
+    (!quorum(partition, |host| left.contains(&host)).holds()).then(|| Blocked {
         kind: P::KIND,
         id: partition.id(),
         volume,
         on: partition.hosts().iter().filter(goes).cloned().collect(),
-        left,
+        left: left.len(),
         replicas: partition.replica_num().into(),
     })
 }
@@ -113,14 +113,14 @@ pub(crate) fn is_in_doubt(cluster: &Cluster<'_>, stopping: &[&str], gone: &[&str
     let mut holders: BTreeMap<_, (usize, Vec<&str>)> = BTreeMap::new();
     for replica in unrecorded(cluster) {
         let (members, on) = holders.entry(replica.of).or_default();
-        *members = replica.members.len().max(*members);
+        *members = Members::of_peers(replica.members).voters().max(*members);
         on.push(replica.on);
     }
     let loses_majority = |(members, on): &(usize, Vec<&str>)| {
-        let left = on.iter().filter(|addr| !gone.contains(addr)).count();
+        let holders = Members::of_voters(on.iter().copied());
         on.iter().any(|addr| stopping.contains(addr))
-            && Quorum::new(on.len(), *members).holds()
-            && !Quorum::new(left, *members).holds()
+            && holders.quorum_among(*members, |_| true).holds()
+            && !holders.quorum_among(*members, |addr| !gone.contains(&addr)).holds()
     };
     cluster.state.restored.is_some()
         || (was_restored(cluster.state) && holders.values().any(loses_majority))
@@ -223,7 +223,8 @@ fn spares_none<'a, P: Partition>(
     stopping: &[&str],
 ) -> Option<Vec<&'a str>> {
     let left = left(cluster, partition, stopping);
-    quorum(partition, left.len()).spare().map(|spare| if spare == 0 { left } else { Vec::new() })
+    let spare = quorum(partition, |host| left.contains(&host)).spare()?;
+    Some(if spare == 0 { left } else { Vec::new() })
 }
 
 #[cfg(test)]

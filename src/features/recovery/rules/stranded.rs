@@ -14,7 +14,6 @@ use crate::plan::cluster::stuck::{Sign, Stuck, is_moving};
 use crate::plan::moves::allowed::{is_healthy, is_outside_group};
 use crate::plan::moves::gate::{Basis, permit};
 use crate::plan::volumes::partition::{Partition, leader, members, reported_life};
-use cfs_master_base::quorum::Quorum;
 use std::collections::BTreeSet;
 
 #[derive(Debug, PartialEq)]
@@ -70,11 +69,11 @@ fn step(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Step> {
         return None;
     }
     let leads_alone = lost.iter().all(|host| is_outside_group(cluster, dp, host));
-    let running = lost.iter().filter(|it| !has_stopped(it)).count();
+    let runs = |host: &str| lost.iter().any(|it| it == host && !has_stopped(it));
     // A leader has all that was committed. But those that it drops must not elect another one.
     let is_last = match leader {
-        Some(leader) => *leader == **survivor && !Quorum::new(running, dp.hosts.len()).holds(),
-        None => running == 0,
+        Some(leader) => *leader == **survivor && !dp.members().quorum(runs).holds(),
+        None => !lost.iter().any(|host| runs(host)),
     };
     let is_stranded = is_last && !lost.iter().any(|it| is_alone(&it));
     let broken = Broken { of: key, volume: dp.vol_id, lost, left };

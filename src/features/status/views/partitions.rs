@@ -7,10 +7,10 @@ use crate::plan::cluster::Cluster;
 use crate::plan::cluster::broken::is_broken;
 use crate::plan::cluster::replica_life::Life;
 use crate::plan::integrity::copies::{is_complete, is_condemned};
+use crate::plan::volumes::partition::assessed_life;
 use crate::plan::volumes::partition::{Assessment, Found, Partition, is_reported, is_stuck, lives};
 use crate::plan::volumes::volume::Facts;
 use crate::plan::volumes::{data_partition, meta_partition};
-use cfs_master_base::quorum::Quorum;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -208,8 +208,9 @@ impl PartitionRow {
         };
         let complete = lives(cluster, partition)
             .filter(|(host, life)| *life == Life::Live && is_complete(cluster.state, key, host));
+        let may_live = |host: &str| assessed_life::<P>(cluster, &seen.replicas, host) != Life::Dead;
         let states = [
-            (!Quorum::new(seen.live + seen.unknown, partition.hosts().len()).holds(), "no quorum"),
+            (!partition.members().quorum(may_live).holds(), "no quorum"),
             (seen.unknown > 0, "unknown"),
             (seen.leader.is_none(), "no leader"),
             (complete.count() < partition.replica_num().into(), "degraded"),

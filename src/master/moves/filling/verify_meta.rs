@@ -7,7 +7,7 @@ use crate::master::replicas::loading::load_meta_replica as load;
 use crate::model::{Evidence, Move, Phase};
 use crate::mutants::mutant;
 use crate::plan::moves::Reached;
-use crate::quorum::Quorum;
+use crate::plan::volumes::partition::Partition;
 use crate::wire::reply::ApiError;
 use futures::future::try_join_all;
 use std::time::Duration;
@@ -83,12 +83,14 @@ async fn compare_old(
     if let Some(host) = compared.receiving.as_ref().filter(|it| **it != mv.from) {
         return Err(receives_snapshot(host));
     }
-    let old = compared.partition.hosts.iter().filter(|it| Some(it.as_str()) != copy).count();
-    if !Quorum::new(compared.compared(), old).has_every_commit() {
-        let count = compared.compared();
+    let old = compared.partition.members().without(copy.unwrap_or_default());
+    let group = old.quorum(|host| compared.includes(host));
+    if !group.has_every_commit() {
+        let (count, old) = (group.up(), old.voters());
         return Err(ApiError::internal(format!(
             "only {count} of {old} replicas could be compared"
         )));
     }
+    drop(old);
     Ok(compared)
 }

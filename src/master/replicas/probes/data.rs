@@ -19,7 +19,6 @@ use crate::state::State;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use bytes::Bytes;
-use cfs_master_base::quorum::Quorum;
 use std::time::Duration;
 
 /// A replica that applies nothing for so long, beside others on its node that do, will not catch up.
@@ -128,7 +127,7 @@ fn hosts(cluster: &Cluster<'_>, dp: &DataPartition) -> Vec<String> {
     };
     let mut up = Vec::from_iter(dp.hosts.iter().filter(is_up).cloned());
     up.sort_by_key(|host| leader.as_deref() != Some(host));
-    let may_commit = Quorum::new(up.len(), dp.hosts.len()).holds();
+    let may_commit = dp.members().quorum(|host| up.iter().any(|it| it == host)).holds();
     if may_commit && !is_before_copy(cluster.state, id) { up } else { Vec::new() }
 }
 

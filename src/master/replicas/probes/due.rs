@@ -2,12 +2,12 @@
 
 use super::is_at_ease;
 use crate::ids::{PartitionId, Term, VolumeId};
+use crate::model::Members;
 use crate::model::{InternedList, PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::integrity::overdue;
 use crate::plan::volumes::partition::Partition;
 use crate::state::State;
-use cfs_master_base::quorum::Quorum;
 use imbl::ordmap::DiffItem;
 use std::collections::BTreeMap;
 use std::f64::consts::GOLDEN_RATIO;
@@ -71,19 +71,17 @@ impl Causes {
                 start_of(cluster, *kind, addr).filter(|it| self.starts.get(node) != Some(it));
             let Some(start) = start else { continue };
             self.starts.insert(node.clone(), start);
-            let was_down = |host: &&String| {
+            let was_down = |host: &str| {
                 !cluster.reports.liveness(*kind, host, cluster.now).is_active()
                     || start_of(cluster, *kind, host)
                         .is_some_and(|it| it.abs_diff(start) < TOGETHER_SECS)
             };
-            let were_most_down = |hosts: &InternedList<String>| {
-                Quorum::new(hosts.iter().filter(was_down).count(), hosts.len()).holds()
-            };
+            let were_most_down = |members: Members<'_>| members.quorum(was_down).holds();
             due.extend(
-                before.data_partitions_on(addr).map(|it| (it.key(), were_most_down(&it.hosts))),
+                before.data_partitions_on(addr).map(|it| (it.key(), were_most_down(it.members()))),
             );
             due.extend(
-                before.meta_partitions_on(addr).map(|it| (it.key(), were_most_down(&it.hosts))),
+                before.meta_partitions_on(addr).map(|it| (it.key(), were_most_down(it.members()))),
             );
         }
         due

@@ -26,7 +26,6 @@ use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::report::{MetaPartitionLoadResponse as Loaded, RaftStatus};
 use crate::wire::request::GetUniqIdRequest;
-use cfs_master_base::quorum::Quorum;
 use futures::future::join_all;
 use futures::stream::{self, TryStreamExt};
 use std::collections::BTreeMap;
@@ -141,7 +140,7 @@ impl Probe<'_> {
     async fn run(&self) -> (Seen, Rafts) {
         let before = self.look().await;
         let Some((leader, own)) = leader(&before) else {
-            let may_elect = Quorum::new(before.len(), self.mp.hosts.len()).holds();
+            let may_elect = self.mp.members().quorum(|host| before.contains_key(host)).holds();
             let failure = may_elect.then(|| "it has no raft leader".to_owned());
             return (Seen { failure, ..Seen::default() }, before);
         };

@@ -82,6 +82,7 @@ mod tests {
             addr: format!("10.0.0.{id}:17310"),
             raft_heartbeat: port.into(),
             raft_replica: String::new(),
+            ..Peer::default()
         }
     }
 

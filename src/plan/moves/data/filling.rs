@@ -13,7 +13,6 @@ use crate::moves::room::{RESERVED_WITHIN, lacks_room, may_be_reserved};
 use crate::moves::waits::Reason;
 use crate::moves::{Action, Ask, MoveChange, allowed, fence, finish, wait};
 use crate::mutants::mutant;
-use crate::quorum::Quorum;
 use crate::volumes::partition::{is_lost, life};
 use crate::wire::reply::{ApiError, Lack};
 use std::time::Duration;
@@ -44,7 +43,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
     let to = mv.to.addr.as_str();
     let give_up = |why: String| Action::Change(MoveChange::Reject { why: ApiError::internal(why) });
     let (mut from, all) = view.old_hosts();
-    let old = Quorum::new(from.len(), all);
+    let old = view.old_quorum();
     if all == 0 {
         // A v3.5.3 master has removed the old replica. Nothing is left to compare this one with.
         return finish(Ending::Done, None);

@@ -1,6 +1,7 @@
 //! Whether a meta partition may lose or gain a replica.
 
 use crate::cluster::{Cluster, capability};
+use crate::model::Members;
 use crate::model::{MetaPartition, PartitionKind};
 use crate::moves::{BACK_WITHIN, LATE_MAX};
 use crate::placement::eligibility::{
@@ -53,10 +54,17 @@ pub fn expelled_by(
     let (leader, live) = (leader(cluster, mp), live_hosts(cluster, mp));
     // Beside a dead host its vote may be needed.
     let mut lists = live.iter().filter_map(|host| members(cluster.reports, mp, host));
-    let has_quorum = lists.all(|all| Quorum::new(live.len(), all.len()).holds());
+    let has_quorum =
+        lists.all(|peers| live_among(cluster, mp, Members::of_peers(peers).voters()).holds());
     let all_live = live.len() == mp.hosts.len() && has_quorum;
     let is_asked = |host: &&str| leader.as_deref().map_or(all_live, |it| it == *host);
     live.into_iter().filter(is_asked).filter(counts).map(str::to_owned).collect()
+}
+
+/// The live replicas, in a raft group of this size.
+fn live_among(cluster: &Cluster<'_>, mp: &MetaPartition, voters: usize) -> Quorum {
+    let live = live_hosts(cluster, mp);
+    mp.members().quorum_among(voters, |host| live.contains(&host))
 }
 
 /// Is a majority of the other replicas live? Checked before every request that removes one.
@@ -68,12 +76,14 @@ pub fn majority_is_left(
     mp: &MetaPartition,
     addr: &str,
 ) -> Result<(), ApiError> {
-    let rest = mp.hosts.iter().filter(|host| *host != addr).count();
-    let live = live_hosts(cluster, mp).into_iter().filter(|host| *host != addr).count();
-    match Quorum::new(live, rest).holds() {
+    let (rest, live) = (mp.members().without(addr), live_hosts(cluster, mp));
+    let group = rest.quorum(|host| live.contains(&host));
+    match group.holds() {
         true => Ok(()),
         false => Err(ApiError::internal(format!(
-            "without {addr}, {live} of {rest} replicas of meta partition {} are live: start the other replicas' nodes",
+            "without {addr}, {} of {} replicas of meta partition {} are live: start the other replicas' nodes",
+            group.up(),
+            rest.voters(),
             mp.partition_id
         ))),
     }
@@ -91,18 +101,19 @@ pub fn may_join(
     to: &str,
 ) -> Result<(), ApiError> {
     let reported = leader(cluster, mp).and_then(|leader| members(cluster.reports, mp, &leader));
-    let mut members: BTreeSet<&str> =
-        reported.into_iter().flatten().chain(&mp.peers).map(|peer| peer.addr.as_str()).collect();
+    let voters = reported.into_iter().flatten().chain(&mp.peers).filter(|peer| peer.kind.votes());
+    let mut members: BTreeSet<&str> = voters.map(|peer| peer.addr.as_str()).collect();
     if !mp.has_host(from) {
         members.remove(from);
     }
     members.insert(to);
-    let live = live_hosts(cluster, mp).len();
+    let group = live_among(cluster, mp, members.len());
+    let live = group.up();
     let may_force = || {
         (live, members.len()) == (1, 2)
             && capability::may_force_meta(cluster.reports, mp, &mp.hosts.to_vec()).is_ok()
     };
-    match Quorum::new(live, members.len()).holds() || may_force() {
+    match group.holds() || may_force() {
         true => Ok(()),
         false => {
             let (id, count) = (mp.partition_id, members.len());
@@ -127,7 +138,7 @@ pub(crate) fn late_member(cluster: &Cluster<'_>, mp: &MetaPartition, from: &str)
     };
     let left = cluster.state.leftovers_of(PartitionKind::Meta, mp.partition_id);
     let late: Vec<&String> = left.filter(|addr| *addr != from).filter(is_doubtful).collect();
-    let group = || Quorum::new(live_hosts(cluster, mp).len(), mp.hosts.len() + late.len());
+    let group = || live_among(cluster, mp, mp.members().voters() + late.len());
     late.first().filter(|_| !group().with_new_member().holds()).map(|it| (*it).clone())
 }
 
@@ -151,11 +162,11 @@ pub fn may_lose(
             mp.replica_num
         )
     };
-    if !Quorum::new(live.len(), mp.replica_num.into()).holds() {
+    if !live_among(cluster, mp, mp.replica_num.into()).holds() {
         return Err(errors::NO_ENOUGH_REPLICA.more(too_few()));
     }
     let wanted = usize::from(volume.replica_num);
-    if Quorum::new(live.len(), wanted).spare() == Some(0) && live.contains(&addr) {
+    if live_among(cluster, mp, wanted).spare() == Some(0) && live.contains(&addr) {
         let text =
             format!("live replicas num will be less than majority after offline nodeAddr: {addr}");
         return Err(ApiError::internal(text).more(too_few()));

@@ -4,9 +4,7 @@
 use super::allowed;
 use crate::cluster::Cluster;
 use crate::ids::NodeId;
-use crate::model::{
-    EmptyNode, Ending, GroupVersion, Leftover, MetaPartition, PartitionKind, Phase, Task,
-};
+use crate::model::{EmptyNode, Ending, Leftover, MetaPartition, PartitionKind, Phase, Task};
 use crate::moves::stage::{ID, Stage, Staged, assert_step, events, flawed, no, unknown};
 use crate::moves::{Action, Ask, MoveChange};
 use crate::wire::peer::Peer;

@@ -4,9 +4,9 @@
 use super::sightings::{Sighting, reports};
 use crate::cluster::Cluster;
 use crate::ids::VolumeId;
+use crate::model::Members;
 use crate::model::cubefs::volume::usual_count;
 use crate::model::{PartitionKey, PartitionKind, Volume};
-use crate::quorum::Quorum;
 use crate::recovery::unrecorded::record_of;
 use crate::state::State;
 
@@ -76,8 +76,8 @@ pub fn doubt(cluster: &Cluster<'_>, record: Option<&Volume>, held: &Held<'_>) ->
     let last_meta = state.meta_partitions_of_volume(volume.id).map(|it| it.partition_id).max();
     // Of each partition most hosts would report it, if it was still there.
     let is_looked_for = recorded(state, volume.id).all(|((kind, _), hosts)| {
-        Quorum::new(hosts.iter().filter(|host| reports(cluster, kind, host)).count(), hosts.len())
-            .holds()
+        let hosts = Members::of_voters(hosts.iter().map(String::as_str));
+        hosts.quorum(|host| reports(cluster, kind, host)).holds()
     });
     let has_records = recorded(state, volume.id).next().is_some();
     let is_missed = old.clone().next().is_none() && is_looked_for;

@@ -4,6 +4,7 @@ use super::super::cases::{Case, Subject};
 use super::super::volumes::is_in_use;
 use super::{Context, NAMED_MAX, Triage, agree, ctl};
 use crate::ids::{PartitionId, VolumeId};
+use crate::model::Members;
 use crate::model::{Duty, Move, PartitionKey, PartitionKind, Task, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::autopilot::{Obstacle, explain, record_of};
@@ -22,7 +23,6 @@ use crate::view::health_code::Code;
 use crate::view::incident::Incident;
 use crate::view::units::{age, count, size};
 use crate::wire::reply::abridged;
-use cfs_master_base::quorum::Quorum;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A start within a few rounds of the autopilot needs no countdown.
@@ -64,7 +64,8 @@ impl Loss {
         let drained_meta_nodes = &meta::goals(state) & nodes;
         let mut add = |key @ (kind, id): PartitionKey,
                        volume: VolumeId,
-                       [hosts, wanted, lost]: [usize; 3]| {
+                       [hosts, wanted, lost]: [usize; 3],
+                       has_quorum: bool| {
             let checked = cx.found.get(&(kind, volume)).and_then(|it| it.trouble_of(id));
             let mv = state.moves.get(&key);
             let unverified =
@@ -72,10 +73,9 @@ impl Loss {
             let left = (hosts - lost)
                 .saturating_sub(unverified)
                 .min(wanted.saturating_sub(checked.map_or(0, |it| it.lacks)));
-            let voting = if are_down { hosts - lost } else { hosts };
             loss.partitions.push(key);
             volumes.insert(volume);
-            if !Quorum::new(voting, hosts).holds()
+            if !has_quorum
                 || checked.is_some_and(|it| it.trouble != Trouble::Short)
                 || cluster.reports.probed.failure(key).is_some()
             {
@@ -106,18 +106,22 @@ impl Loss {
                 cluster.reports.data_partition(id).filter(|_| kind == PartitionKind::Data);
             loss.bytes = loss.bytes.saturating_add(reported.map_or(0, |it| it.used()));
         };
+        let has_quorum = |members: Members<'_>, is_lost: &dyn Fn(&str) -> bool| {
+            members.quorum(|host| !are_down || !is_lost(host)).holds()
+        };
         for node in nodes {
             for dp in state.data_partitions_on(node).filter(|it| !it.is_discard) {
-                let key = (PartitionKind::Data, dp.partition_id);
-                counts(&**dp, node, |it| nodes.contains(it) && is_lost(key, it, dp.disk_on(it)))
-                    .into_iter()
-                    .for_each(|it| add(key, dp.vol_id, it));
+                let is_lost =
+                    |it: &str| nodes.contains(it) && is_lost(dp.key(), it, dp.disk_on(it));
+                if let Some(counts) = counts(&**dp, node, is_lost) {
+                    add(dp.key(), dp.vol_id, counts, has_quorum(dp.members(), &is_lost));
+                }
             }
             for mp in state.meta_partitions_on(node) {
-                let key = (PartitionKind::Meta, mp.partition_id);
-                counts(&**mp, node, |it| nodes.contains(it) && is_lost(key, it, None))
-                    .into_iter()
-                    .for_each(|it| add(key, mp.vol_id, it));
+                let is_lost = |it: &str| nodes.contains(it) && is_lost(mp.key(), it, None);
+                if let Some(counts) = counts(&**mp, node, is_lost) {
+                    add(mp.key(), mp.vol_id, counts, has_quorum(mp.members(), &is_lost));
+                }
             }
         }
         // A dead replica leaves before its replacement is copied.
@@ -138,7 +142,7 @@ impl Loss {
                 && !hosts.iter().any(|it| nodes.contains(it.as_str()))
                 && is_lost(*key, &mv.from, Some(&disk))
             {
-                add(*key, mv.volume, [hosts.len(), wanted.into(), 0]);
+                add(*key, mv.volume, [hosts.len(), wanted.into(), 0], !hosts.is_empty());
             }
         }
         loss.partitions.sort_unstable();
