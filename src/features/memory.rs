@@ -7,7 +7,6 @@ use super::diagnostics::rules::tolerance::Tolerance;
 use super::flash::rules::Fleet;
 use super::flow_limits::rules::ByVolume;
 use super::lifecycle::rules::Jobs;
-use super::meta_plans::rules::execution;
 use super::status::rules::{history::History, latency::Latencies};
 use super::versions::rules::VersionWork;
 use super::{autopilot, flash, lifecycle, recovery, scrub, slow};
@@ -49,8 +48,6 @@ pub(crate) struct Recorded {
 pub struct Memory {
     pub(crate) autopilot: SharedPilot,
     pub(crate) trials: recovery::run::stranded::Trials,
-    /// The plan for balancing meta nodes as this leader carries it out.
-    pub balance: execution::Memory,
     /// Flash nodes, their groups and manual tasks.
     pub flash: Fleet,
     /// Flow limits of volumes, from the first request for them on.

@@ -2,6 +2,7 @@
 
 use super::sandbox;
 use crate::env::Env;
+use crate::model::InPool;
 use crate::model::PartitionKind;
 use crate::nodes::{NodeClient, Shared, encode, new_task};
 use crate::plan::cluster::capability::{MOVES, describe};
@@ -33,7 +34,7 @@ pub fn missing_upgrades<'a>(env: &'a Env, state: &'a State) -> LocalBoxFuture<'a
 pub(super) fn obstacles(state: &State, old: &OldNodes) -> Vec<String> {
     let mut found = Vec::new();
     let legacy = state.settings.legacy_data_media_type;
-    if state.data_nodes.values().any(|it| !it.effective_media_type(legacy).is_valid()) {
+    if state.data_nodes.values().any(|it| !it.pool(legacy).media().is_valid()) {
         found.push(
             "data nodes from before v3.5.0 have no media type, so they could not restart: upgrade \
              the Go masters to v3.5 with legacyDataMediaType in their configuration, then request \

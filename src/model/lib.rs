@@ -12,6 +12,7 @@ mod interned;
 pub mod key;
 mod members;
 pub mod own;
+mod pool;
 pub mod record;
 mod thin;
 
@@ -65,6 +66,7 @@ pub use own::{
     Actor, Admission, ApprovedStop, CreateIntent, FlashEviction, Imported, Muted, QuietKind,
     Restored, SettingChange, Silence, Survey, Tombstone, VolumeIntent,
 };
+pub use pool::{InPool, Pool};
 pub use record::{Extra, Record, Unreadable};
 pub use thin::Thin;
 

@@ -16,6 +16,7 @@ pub mod stuck;
 use crate::cluster::liveness::Liveness;
 use crate::cluster::reports::{DataNodeReport, MetaNodeReport, Reports};
 use crate::cluster::settings::Rules;
+use crate::model::{InPool, Pool};
 use crate::model::{InternedList, PartitionKind};
 use crate::state::State;
 use std::sync::{Arc, LazyLock};
@@ -62,6 +63,11 @@ static UNHEARD_DATA_NODE: LazyLock<DataNodeReport> = LazyLock::new(DataNodeRepor
 static UNHEARD_META_NODE: LazyLock<MetaNodeReport> = LazyLock::new(MetaNodeReport::default);
 
 impl<'a> Cluster<'a> {
+    /// The pool of a node or partition.
+    pub fn pool_of(&self, record: &impl InPool) -> Pool {
+        record.pool(self.rules.legacy_media_type)
+    }
+
     /// Unix seconds of a moment of the monotonic clock.
     pub fn wall_of(&self, at: Duration) -> i64 {
         self.wall_secs - i64::try_from(self.now.saturating_sub(at).as_secs()).unwrap_or(0)

@@ -3,6 +3,7 @@
 pub mod choices;
 
 use super::cluster::{Cluster, Moment};
+use crate::autopilot::Targets;
 use crate::cluster::reports::{
     Change, Repeats, Reports, apply_data_heartbeat, apply_meta_heartbeat,
 };
@@ -10,11 +11,15 @@ use crate::cluster::settings::Rules;
 use crate::go::List;
 use crate::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
 use crate::limits::{DATA_PARTITION_SIZE_DEFAULT, GIB};
+use crate::model::PartitionKind;
 use crate::model::{
     ClusterValue, DataNode, DataPartition, MediaType, MetaNode, MetaPartition, NodeSet, Record,
     StorageClass, Volume, Zone,
 };
+use crate::moves::room::Incoming;
+use crate::placement::eligibility::{Chooser, NewReplica};
 use crate::state::State;
+use crate::wire::reply::ApiError;
 use crate::wire::report::{
     DataNodeHeartbeatResponse, DataPartitionReport, MetaNodeHeartbeatResponse, MetaPartitionReport,
 };
@@ -389,5 +394,24 @@ pub fn random(seed: u64) -> impl FnMut() -> u64 {
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         z ^ (z >> 31)
+    }
+}
+
+impl World {
+    /// The node that a request to move the data replica on `from` gets, within a node set if one is given.
+    ///
+    /// # Errors
+    /// None can take it.
+    pub fn target_of(
+        &self,
+        dp: &DataPartition,
+        from: &str,
+        set: Option<u64>,
+    ) -> Result<String, ApiError> {
+        let (cluster, incoming) = (self.view(), Incoming::default());
+        let mut replica =
+            NewReplica::data(&cluster, Chooser::Drain, dp, from).beside(&cluster, &incoming);
+        replica.set = set.map(NodeSetId);
+        Targets::new(&cluster).for_request((PartitionKind::Data, dp.partition_id), replica, &[])
     }
 }

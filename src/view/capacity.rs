@@ -45,17 +45,17 @@ impl RoomView {
         };
         Self {
             zone: it.zone.clone(),
-            kind: it.kind.word().to_owned(),
+            kind: it.pool.kind().word().to_owned(),
             medium: medium(it).unwrap_or_default(),
             can_create: it.can_create,
             can_heal: it.can_heal(),
-            text: format!("{}, {}: {answer}", place(it), it.kind.word()),
+            text: format!("{}, {}: {answer}", place(it), it.pool.kind().word()),
         }
     }
 }
 
 fn medium(it: &Verdict) -> Option<String> {
-    (it.media != MediaType::UNSPECIFIED).then(|| it.media.text().to_string())
+    (it.pool.media() != MediaType::UNSPECIFIED).then(|| it.pool.media().text().to_string())
 }
 
 pub(crate) fn place(it: &Verdict) -> String {
@@ -64,5 +64,5 @@ pub(crate) fn place(it: &Verdict) -> String {
 
 /// What lets a partition be created.
 pub(crate) fn remedy(it: &Verdict) -> String {
-    format!("add {}", count(it.nodes_to_add(), &format!("{} node", it.kind.word())))
+    format!("add {}", count(it.nodes_to_add(), &format!("{} node", it.pool.kind().word())))
 }

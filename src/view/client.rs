@@ -140,7 +140,7 @@ pub(super) fn data_partition_view(
     if seen.status == PartitionStatus::READ_WRITE && (is_discarded || detour.bypasses(p)) {
         seen.status = PartitionStatus::READ_ONLY;
     }
-    let media = p.effective_media_type(cluster.rules.legacy_media_type);
+    let media = cluster.pool_of(p).media();
     Some(DataPartitionResponse {
         partition_type: p.partition_type,
         partition_id: p.partition_id.0,

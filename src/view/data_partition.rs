@@ -318,10 +318,8 @@ impl DataPartitionInfo {
                 .volumes
                 .get(&partition.vol_id)
                 .is_none_or(|volume| volume.forbidden),
-            media_type: partition.effective_media_type(cluster.rules.legacy_media_type).0,
-            pool_id: pools::of_media(
-                partition.effective_media_type(cluster.rules.legacy_media_type),
-            ),
+            media_type: cluster.pool_of(partition).media().0,
+            pool_id: pools::of_media(cluster.pool_of(partition).media()),
             racks: racks::names(cluster.state, partition),
             forbid_write_op_of_proto_ver0: forbids_proto_0(cluster, partition),
             ..Self::default()

@@ -168,7 +168,7 @@ fn data_nodes(page: &mut Page, cluster: &Cluster<'_>, sets: &mut BTreeMap<u64, S
         let (report, liveness) = cluster.heard_data_node(&node.addr);
         let writable = usable::data_node_writable(node, report, liveness);
         let allocable = usable::data_node_can_allocate(node, report, liveness, cluster.rules);
-        let medium = node.effective_media_type(cluster.rules.legacy_media_type).text();
+        let medium = cluster.pool_of(node).media().text();
         let sums = media.entry(medium).or_default();
         sums.nodes += 1;
         sums.allocable += u64::from(allocable);

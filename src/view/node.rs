@@ -168,8 +168,8 @@ impl NodeView {
             is_writable: usable::data_node_writable(node, report, liveness),
             zone_name: node.effective_zone_name().to_owned(),
             rack: name_or_default(&node.rack).to_owned(),
-            pool: Some(InPool::of(node.effective_media_type(cluster.rules.legacy_media_type))),
-            media_type: node.effective_media_type(cluster.rules.legacy_media_type).0,
+            pool: Some(InPool::of(cluster.pool_of(node).media())),
+            media_type: cluster.pool_of(node).media().0,
             forbid_write_op_of_proto_ver0: report.forbids_proto_0,
             ..Self::default()
         }
@@ -285,7 +285,7 @@ impl<'a> DataNodeInfo<'a> {
             id: node.id.0,
             zone: node.effective_zone_name().to_owned(),
             rack: name_or_default(&node.rack).to_owned(),
-            pool: InPool::of(node.effective_media_type(cluster.rules.legacy_media_type)),
+            pool: InPool::of(cluster.pool_of(node).media()),
             addr: node.addr.clone(),
             report_time: GoTime::of_secs(if report.heard_wall_secs == 0 {
                 cluster.wall_of(cluster.reports.since())
@@ -347,7 +347,7 @@ impl<'a> DataNodeInfo<'a> {
                 .map(|backup| backup.partition_id.0)
                 .collect::<Vec<_>>()
                 .into(),
-            media_type: node.effective_media_type(cluster.rules.legacy_media_type).0,
+            media_type: cluster.pool_of(node).media().0,
             disk_op_logs: report.disk_op_logs.clone(),
             dp_op_logs: report.partition_op_logs.clone(),
             ..Self::brief(cluster, node, selected)

@@ -7,6 +7,7 @@
 use crate::nodes::{Fleet, Kind};
 use cfs_master::ids::{NodeSetId, PartitionId};
 use cfs_master::limits::GIB;
+use cfs_master::model::InPool;
 use cfs_master::model::{MediaType, Move, PartitionKey, PartitionKind, QuietKind, Volume};
 use cfs_master::plan::cluster::settings::Rules;
 use cfs_master::state::State;
@@ -74,7 +75,7 @@ impl<'a> Ground<'a> {
                 zone: it.effective_zone_name(),
                 set: it.node_set_id,
                 rack: (it.effective_zone_name(), rack(&it.rack)),
-                media: it.effective_media_type(self.rules.legacy_media_type),
+                media: it.pool(self.rules.legacy_media_type).media(),
                 is_closed: it.rd_only || it.to_be_offline,
                 closed_disks: &it.decommissioned_disks,
                 partitions_max: or(it.max_dp_cnt_limit, self.rules.data_partitions_per_node),

@@ -3,8 +3,7 @@
 //! A plan lists replicas and their targets. Each target is eligible (`plan::placement::eligibility`), and none exceeds the high memory
 //! ratio. `msg` says what does not fit; if nothing fits, the plan is refused.
 //!
-//! * `room.rs`: the nodes with memory to give. `execution.rs`: carrying a plan out, one step at a
-//!   time.
+//! * `room.rs`: the nodes with memory to give. `execution.rs`: starting its moves.
 //!
 //! v3.5.3 chooses the target nodes at random; here the least used ones are taken.
 

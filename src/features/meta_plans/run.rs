@@ -2,24 +2,19 @@
 //!
 //! The plan and its status are a record, so a new leader goes on with it.
 
-use crate::features::meta_plans::rules::execution::{self, PlanView, Step};
+use crate::features::meta_plans::rules::execution;
 use crate::features::meta_plans::rules::{Draft, kind, not_enough, relieve, status, unheard};
-use crate::ids::{PartitionId, Term};
+use crate::ids::Term;
 use crate::master::Master;
 use crate::master::moves::MetaMove;
 use crate::master::moves::drains::meta_nodes;
-use crate::master::moves::meta::migrate_meta_replica;
-use crate::master::replicas::leaders::ask_to_lead;
+use crate::master::moves::requests::Requests;
 use crate::model::{Actor, BalancePlan, Key, MetaNode, PartitionBalance, PartitionKind};
 use crate::plan::cluster::Cluster;
-use crate::plan::cluster::capability::GROUP_CHECK;
 use crate::plan::moves::drain;
 use crate::state::{State, Txn};
 use crate::view::moves::PlannedMove;
-use crate::wire::opcode::Opcode;
 use crate::wire::reply::{ApiError, errors};
-use crate::wire::request::IsRaftStatusOkRequest;
-use crate::wire::task::Subject;
 use std::sync::Arc;
 
 /// Actor of the moves and changes of a running plan.
@@ -222,100 +217,35 @@ pub async fn delete_plan(master: &Master, actor: &Actor) -> Result<(), ApiError>
         .await
 }
 
-/// Carries out the plan until a step has to wait.
+/// Brings a running balance plan up to date, and starts its next move.
 pub(crate) async fn carry_out(master: &Master, term: Term) {
+    let advance = |state: &State, txn: &mut Txn| {
+        let balances = |plan: &Arc<BalancePlan>| plan.is_running() && plan.drained_node().is_none();
+        let Some(plan) = stored_plan(txn).filter(balances) else { return false };
+        let next = Requests::now(master, state, ACTOR, term, |requests| {
+            execution::advanced(&requests.cluster, &plan, |partition, goal| {
+                let request =
+                    MetaMove { partition, from: goal.source.clone(), to: goal.destination.clone() };
+                requests.migrate_meta_as_named(txn, &request).map(drop)
+            })
+        });
+        let has_changed = next != *plan;
+        if has_changed {
+            txn.put(next);
+        }
+        has_changed
+    };
     while master.ready_term() == Some(term) {
+        // Most rounds have nothing to commit.
         let state = master.state();
-        let balances =
-            |plan: &&Arc<BalancePlan>| plan.is_running() && plan.drained_node().is_none();
-        let Some(plan) = state.balance_plan.as_ref().filter(balances) else {
-            master.live().features.balance = execution::Memory::default();
-            return;
-        };
-        let step = {
-            let moment = master.moment_of(&state);
-            let mut live = master.live();
-            let live = &mut *live;
-            PlanView {
-                cluster: moment.view(&live.reports),
-                plan,
-                memory: &mut live.features.balance,
-            }
-            .next_step()
-        };
-        let went_on = match step {
-            Step::Wait => false,
-            Step::Record(next) => record_plan(master, plan, *next).await,
-            Step::Lead { partition, on } => {
-                master.live().features.balance.asked_to_lead(on.clone(), master.env.now().0);
-                ask_to_lead(master, (PartitionKind::Meta, partition), &on).await;
-                false
-            }
-            Step::Migrate { partition, from, to } => {
-                migrate(master, plan, MetaMove { partition, from, to }, term).await
-            }
-            Step::IsInOrder { partition, on, replicas } => {
-                let in_order = is_in_order(master, partition, &on, replicas).await;
-                master.live().features.balance.answered_in_order(in_order);
-                in_order
-            }
-        };
-        if !went_on {
+        if !advance(&state, &mut Txn::new(&state)) {
             return;
         }
-    }
-}
-
-/// Stores `next` as the plan, unless the plan is no longer `seen`.
-async fn record_plan(master: &Master, seen: &BalancePlan, next: BalancePlan) -> bool {
-    let recorded = master
-        .commit(ACTOR, |_, txn| {
-            if stored_plan(txn).as_deref() != Some(seen) {
-                return Ok(false);
-            }
-            txn.put(next.clone());
-            Ok(true)
-        })
-        .await;
-    match recorded {
-        Ok(recorded) => recorded,
-        Err(why) => {
-            tracing::info!(%why, "failed to commit a step of the meta node balance plan: will retry");
-            false
+        if let Err(why) = master.commit(ACTOR, |state, txn| Ok(advance(state, txn))).await {
+            return tracing::info!(%why, "failed to commit a step of the meta node balance plan: will retry");
         }
+        master.moves.wake();
     }
-}
-
-async fn migrate(master: &Master, plan: &BalancePlan, request: MetaMove, term: Term) -> bool {
-    let Err(why) = migrate_meta_replica(master, ACTOR, &request).await else { return true };
-    let state = master.state();
-    let goes_on = state.moves.contains_key(&(PartitionKind::Meta, request.partition));
-    let left =
-        !state.meta_partitions.get(&request.partition).is_some_and(|mp| mp.has_host(&request.from));
-    if goes_on || left || master.ready_term() != Some(term) {
-        return false;
-    }
-    tracing::warn!(partition = request.partition.0, from = request.from, to = request.to, %why, "failed to move a meta replica: see /metaNode/getBalanceTask");
-    match execution::could_not_begin(plan, request.partition, &request.from, &why) {
-        Some(next) => record_plan(master, plan, next).await,
-        None => false,
-    }
-}
-
-/// Is the raft group complete and caught up? Its commit indexes may be 100 apart.
-async fn is_in_order(master: &Master, id: PartitionId, on: &str, replicas: usize) -> bool {
-    // An old meta node would never respond. The move has verified the new replica.
-    let hosts = master.state().meta_partitions.get(&id).map(|mp| mp.hosts.to_vec());
-    if GROUP_CHECK.require(&master.reports(), hosts.unwrap_or_default()).is_err() {
-        return true;
-    }
-    let request =
-        IsRaftStatusOkRequest { partition_id: id, ready: false, replica_num: replicas as i64 };
-    let answer =
-        master.call(on, Opcode::IS_RAFT_STATUS_OK, Subject::MetaPartition(id), request).await;
-    let answer =
-        answer.ok().and_then(|body| serde_json::from_slice::<IsRaftStatusOkRequest>(&body).ok());
-    answer.is_some_and(|answer| answer.ready)
 }
 
 /// Deletes an expired plan, and creates one where automatic migration is switched on.

@@ -7,6 +7,7 @@ use crate::master::Master;
 use crate::master::access::users::{self, NewKeys};
 use crate::master::replicas::cleanup::put_tombstone;
 use crate::master::volumes::deletion::remove_volume;
+use crate::model::InPool;
 use crate::model::{
     ClassQuota, Counter, MediaType, PartitionKey, PartitionKind, VersionList, Volume, VolumeStatus,
 };
@@ -30,8 +31,7 @@ pub(super) async fn create(master: &Master, new: &NewVolume) -> Result<(), ApiEr
         }
         let legacy = state.settings.legacy_data_media_type.or_legacy(MediaType::SSD);
         let hosts = || new.data_hosts.iter().filter_map(|host| state.data_node_by_addr(host));
-        let media: BTreeSet<MediaType> =
-            hosts().map(|it| it.effective_media_type(legacy)).collect();
+        let media: BTreeSet<MediaType> = hosts().map(|it| it.pool(legacy).media()).collect();
         let zones: BTreeSet<&str> = hosts().map(|it| it.effective_zone_name()).collect();
         let class = media.first().unwrap_or(&legacy).storage_class();
         let id = VolumeId(txn.alloc(Counter::Common));

@@ -3,15 +3,13 @@
 
 use super::changes::change_together;
 use super::decide;
-use crate::env::Purpose;
 use crate::ids::Term;
 use crate::limits;
 use crate::master::Master;
 
 /// Starts the decommissions that may start.
 pub(crate) async fn begin_moves(master: &Master, term: Term) {
-    let mut random = || master.env.entropy.next_u64(Purpose::Placement);
-    let changes = decide(master, term, |it| it.beginnings(&mut random));
+    let changes = decide(master, term, |it| it.beginnings());
     if changes.is_empty() {
         return;
     }

@@ -11,7 +11,7 @@ use crate::model::{
     InternedList, Leftover, Move, PartitionKey, PartitionKind, PartitionStatus, Phase,
 };
 use crate::mutants::mutant;
-use crate::plan::autopilot::Drains;
+use crate::plan::autopilot::Targets;
 use crate::plan::cluster::capability::members;
 use crate::plan::cluster::{Cluster, Moment};
 use crate::plan::moves::meta::{self, target};
@@ -22,7 +22,6 @@ use crate::plan::moves::waits::Reason;
 use crate::plan::moves::{
     Action, AfterAnswer, Answer, Ask, MoveChange, MoveView, allowed, fence, leftover,
 };
-use crate::plan::placement::Random;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use std::cmp::Reverse;
@@ -215,7 +214,7 @@ impl Decisions<'_> {
 
     /// Decides which waiting decommissions start, by rank and then by weight. A move names the disk that is
     /// planned for it, and has its fence.
-    pub fn beginnings(&mut self, random: &mut Random<'_>) -> Vec<(Arc<Move>, MoveChange)> {
+    pub fn beginnings(&mut self) -> Vec<(Arc<Move>, MoveChange)> {
         let moment = self.moment;
         let state = &moment.state;
         let mut waiting: Vec<&Arc<Move>> = state.moves.values().collect();
@@ -225,7 +224,7 @@ impl Decisions<'_> {
         let mut loads = Loads::of(state);
         // The planner reads a copy, because each decision below changes the reports.
         let reports = live.reports.clone();
-        let mut drains = Drains::new(&moment.view(&reports));
+        let mut targets = Targets::new(&moment.view(&reports));
         let mut changes = Vec::new();
         for mv in waiting {
             let cluster = moment.view(&live.reports);
@@ -233,9 +232,8 @@ impl Decisions<'_> {
             let admitted =
                 match (state.data_partitions.get(&key.1), state.meta_partitions.get(&key.1)) {
                     (Some(dp), _) if mv.kind == PartitionKind::Data => {
-                        let limits = (&mut loads, &mut drains);
-                        let admitted =
-                            queue::admit(&cluster, &mut live.selectors, limits, dp, mv, random);
+                        let limits = (&mut loads, &mut targets);
+                        let admitted = queue::admit(&cluster, &mut live.selectors, limits, dp, mv);
                         if let Err(Reason::LocalClients { .. } | Reason::LocalClientsAndRestart) =
                             admitted
                         {
@@ -249,11 +247,11 @@ impl Decisions<'_> {
                         admitted
                     }
                     (_, Some(mp)) if mv.kind == PartitionKind::Meta => {
-                        target::admit(&cluster, &mut live.selectors, &mut drains, mp, mv, random)
+                        target::admit(&cluster, &mut live.selectors, &mut targets, mp, mv)
                     }
                     _ => continue,
                 };
-            match (admitted, drains.disk(key)) {
+            match (admitted, targets.disk(key)) {
                 (Err(reason), _) => live.moves.progress(mv).wait = Some(reason),
                 (Ok(change @ MoveChange::Begin { .. }), disk) => {
                     let mut mv = Move::clone(mv);
@@ -279,12 +277,8 @@ impl Decisions<'_> {
     ///
     /// # Errors
     /// The replica may not leave, or no node can take it.
-    pub fn meta_target(
-        &mut self,
-        request: &MetaMove,
-        random: &mut Random<'_>,
-    ) -> Result<Peer, ApiError> {
-        request.decide(&self.moment.view(&self.live.reports), &mut self.live.selectors, random)
+    pub fn meta_target(&mut self, request: &MetaMove) -> Result<Peer, ApiError> {
+        request.decide(&self.moment.view(&self.live.reports), &mut self.live.selectors)
     }
 
     /// A leftover, and its next step.

@@ -3,16 +3,16 @@
 //! As with data replicas, the request waits for its move, which goes on after a time-out.
 
 use super::decide;
-use crate::env::Purpose;
 use crate::ids::PartitionId;
 use crate::limits;
 use crate::master::Master;
 use crate::master::live::Live;
 use crate::master::moves::replicas::{commit_request, same_move, wait_for_move, wait_until_free};
 use crate::model::{Actor, MetaPartition, Move, PartitionKey, PartitionKind, Task};
+use crate::plan::autopilot::Targets;
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::meta::{allowed, target};
-use crate::plan::placement::{Random, Selectors};
+use crate::plan::placement::Selectors;
 use crate::view::moves::PlannedMove;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors};
@@ -46,7 +46,6 @@ impl MetaMove {
         &self,
         cluster: &Cluster<'_>,
         selectors: &mut Selectors,
-        random: &mut Random<'_>,
     ) -> Result<Peer, ApiError> {
         let mp = cluster
             .state
@@ -56,8 +55,9 @@ impl MetaMove {
         self.check(cluster, mp)?;
         let wrapped = |why: ApiError| self.wrapped(mp, &why);
         let given = (!self.to.is_empty()).then_some(self.to.as_str());
-        let to =
-            target::choose(cluster, selectors, mp, (&self.from, given), random).map_err(wrapped)?;
+        let targets = &mut Targets::new(cluster);
+        let to = target::choose(cluster, selectors, targets, mp, (&self.from, given), &[])
+            .map_err(wrapped)?;
 
         allowed::is_time(mp, cluster.wall_secs).map_err(wrapped)?;
         Ok(to)
@@ -188,10 +188,10 @@ pub(crate) async fn add_any_meta_replica(
     from: &str,
 ) -> Result<(), ApiError> {
     let (moment, mp) = (master.moment(), meta_partition_record(master, id)?);
-    let mut random = || master.env.entropy.next_u64(Purpose::Placement);
     let to = {
         let Live { reports, selectors, .. } = &mut *master.live();
-        target::choose(&moment.view(reports), selectors, &mp, (from, None), &mut random)?
+        let cluster = moment.view(reports);
+        target::choose(&cluster, selectors, &mut Targets::new(&cluster), &mp, (from, None), &[])?
     };
     add_meta_replica(master, actor, id, &to.addr).await
 }
@@ -226,7 +226,6 @@ pub(super) async fn migrate_meta_replica_to(
     let mp = meta_partition_record(master, id)?;
     request.check_hosts(&mp)?;
     wait_until_meta_free(master, id).await?;
-    let mut random = || master.env.entropy.next_u64(Purpose::Placement);
     let first = match planned {
         Some(Ok(to)) => MetaMove { to, ..request.clone() },
         Some(Err(why)) => {
@@ -235,7 +234,7 @@ pub(super) async fn migrate_meta_replica_to(
         }
         None => request.clone(),
     };
-    let to = decide(master, term, |it| it.meta_target(&first, &mut random))?;
+    let to = decide(master, term, |it| it.meta_target(&first))?;
     let number =
         commit_request(master, actor, term, |it, txn| it.migrate_meta(txn, request, &to)).await?;
     let done = wait_for_move(master, (PartitionKind::Meta, id), number, term).await;
@@ -251,12 +250,11 @@ pub fn preview_meta_moves(master: &Master, requests: &[MetaMove]) -> Vec<Planned
     let live = master.live();
     let cluster = moment.view(&live.reports);
     let mut selectors = live.selectors.clone();
-    let mut random = || master.env.entropy.next_u64(Purpose::Request);
     let mut one = |request: &MetaMove| {
         let decided =
             match moment.state.moves.contains_key(&(PartitionKind::Meta, request.partition)) {
                 true => Err(moving()),
-                false => request.decide(&cluster, &mut selectors, &mut random),
+                false => request.decide(&cluster, &mut selectors),
             };
         let (to, outcome) = decided
             .map_or_else(|why| (String::new(), why.to_string()), |to| (to.addr, "move".to_owned()));

@@ -1,11 +1,10 @@
 //! Shows what a decommission would do, and changes nothing (`plan=true`).
 
 use super::{DiskDecommission, NodeDecommission};
-use crate::env::Purpose;
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::model::{DataPartition, DecommissionType, PartitionKind};
-use crate::plan::autopilot::{Drains, Refusal};
+use crate::plan::autopilot::{Refusal, Targets};
 use crate::plan::moves::MoveChange;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::Stamp;
@@ -70,7 +69,7 @@ fn preview(
     let (moment, reports) = (master.moment(), master.reports());
     let (state, cluster) = (&moment.state, moment.view(&reports));
     let mut selectors = master.live().selectors.clone();
-    let mut drains = Drains::without_budgets(&cluster);
+    let mut targets = Targets::without_budgets(&cluster);
     let mut loads = Loads::of(state);
     let stamp = Stamp {
         secs: moment.wall_secs,
@@ -79,7 +78,6 @@ fn preview(
         in_doubt: false,
         wanted: 0,
     };
-    let mut random = || master.env.entropy.next_u64(Purpose::Request);
     let mut one = |dp: &DataPartition| {
         let under_way = state.moves.get(&(PartitionKind::Data, dp.partition_id));
         let planned = |from: &str, to: &str, outcome: String| PlannedMove {
@@ -104,16 +102,16 @@ fn preview(
         let mut marked = dp.clone();
         let mv = mark::mark(&cluster, &mut marked, request, &from, force, weight, &stamp);
         let is_replaced = is_planned && dp.hosts.len() <= usize::from(dp.replica_num);
-        match is_replaced.then(|| drain::data_target(&cluster, &mut drains, dp, &mv)).flatten() {
+        match is_replaced.then(|| drain::data_target(&cluster, &mut targets, dp, &mv)) {
             Some(Ok(to)) => {
-                drains.take((PartitionKind::Data, dp.partition_id));
+                targets.take((PartitionKind::Data, dp.partition_id));
                 return planned(&from, &to, "move".into());
             }
             Some(Err(Refusal::NoTarget(why))) => return planned(&from, "", why.to_string()),
             Some(Err(Refusal::Busy)) | None => {}
         }
-        let limits = (&mut loads, &mut drains);
-        match queue::admit(&cluster, &mut selectors, limits, &marked, &mv, &mut random) {
+        let limits = (&mut loads, &mut targets);
+        match queue::admit(&cluster, &mut selectors, limits, &marked, &mv) {
             Err(why) => planned(&from, "", format!("waiting: {why}")),
             Ok(MoveChange::Begin { to, .. }) if to.addr.is_empty() => {
                 planned(&from, "", "remove: the partition has one replica too many".into())

@@ -2,7 +2,6 @@
 
 use super::replicas::{asked, commit_request, is_moving, start, stray};
 use super::requests::{Requests, member_id, removal};
-use crate::env::Purpose;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::marks::Branch;
@@ -13,13 +12,14 @@ use crate::model::{
     RestoreReplica, Task,
 };
 use crate::mutants::mutant;
+use crate::plan::autopilot::Targets;
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::gate::{self, Basis};
 use crate::plan::moves::precedence::Rank;
-use crate::plan::moves::queue::best_target;
 use crate::plan::moves::replica_meta::Repair;
 use crate::plan::moves::room::Incoming;
 use crate::plan::moves::{allowed, fence};
+use crate::plan::placement::eligibility::{Chooser, NewReplica};
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, errors};
 
@@ -243,20 +243,15 @@ async fn repair_one(
     Ok(())
 }
 
-/// Chooses the node for one more replica, as if it replaced the first host.
+/// Chooses the node for one more replica.
 fn choose_target(master: &Master, id: PartitionId) -> Result<String, ApiError> {
     let moment = master.moment();
     let dp = moment.state.data_partitions.get(&id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-    let mut random = || master.env.entropy.next_u64(Purpose::Placement);
-    let mut live = master.live();
-    let live = &mut *live;
-    let cluster = moment.view(&live.reports);
-    best_target(
-        &cluster,
-        &mut live.selectors,
-        &Incoming::of(&cluster, None),
-        dp,
-        ("", None),
-        &mut random,
-    )
+    let reports = master.reports();
+    let cluster = moment.view(&reports);
+    let incoming = Incoming::of(&cluster, None);
+    let replica = NewReplica::data(&cluster, Chooser::Drain, dp, "").beside(&cluster, &incoming);
+    let to = Targets::new(&cluster).for_request((PartitionKind::Data, id), replica, &[])?;
+    master.live().selectors.count(PartitionKind::Data, &to);
+    Ok(to)
 }

@@ -287,6 +287,16 @@ impl Requests<'_> {
         start(txn, removal(addr, from_id, base)).map_err(|()| moving())
     }
 
+    /// Moves a meta replica to the node that the request names, if that may take it.
+    pub(crate) fn migrate_meta_as_named(
+        &self,
+        txn: &mut Txn,
+        request: &MetaMove,
+    ) -> Result<u64, ApiError> {
+        let to = request.decide(&self.cluster, &mut Default::default())?;
+        self.migrate_meta(txn, request, &to)
+    }
+
     /// Moves a meta replica to the node that was chosen for it.
     pub fn migrate_meta(
         &self,

@@ -9,6 +9,7 @@ use crate::master::group::standby::Heard;
 use crate::master::nodes::admission::admit;
 use crate::master::nodes::heartbeat::send_heartbeat_now;
 use crate::master::settings::zone_or_new;
+use crate::model::InPool;
 use crate::model::cubefs::nodes::DEFAULT_RACK;
 use crate::model::cubefs::topology::zone_or_default;
 use crate::model::{Counter, DataNode, MediaType, MetaNode, NodeSet, PartitionKind, Zone};
@@ -99,7 +100,7 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
                 if r.zone != node.zone_name {
                     return Err(ApiError::internal(format!("zoneName not equalt old, new {}, old {}", r.zone, node.zone_name)));
                 }
-                let known = node.effective_media_type(legacy);
+                let known = node.pool(legacy).media();
                 if media != known {
                     return Err(ApiError::internal(format!("mediaType not equalt old, new {}, old {}", media.0, known.0)));
                 }
@@ -347,7 +348,7 @@ pub(crate) async fn move_data_node(
                 return Ok(());
             };
             let legacy = state.settings.legacy_data_media_type;
-            let media = node.effective_media_type(legacy);
+            let media = node.pool(legacy).media();
             if claim_zone(txn, zone, media, legacy) != media {
                 return Err(ApiError::internal(format!(
                     "the media type of zone {zone} differs from that of {addr}"

@@ -235,8 +235,7 @@ impl Engine {
 
     pub fn advance_moves(&mut self) {
         if self.state.moves.values().any(|it| it.phase == Phase::Waiting) {
-            let mut random = Rand64::new(self.random.rand_u64().into());
-            for (mv, change) in self.decide(|it| it.beginnings(&mut || random.rand_u64())) {
+            for (mv, change) in self.decide(|it| it.beginnings()) {
                 self.make(&mv, &change);
             }
         }

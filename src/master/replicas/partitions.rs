@@ -9,11 +9,11 @@ use crate::ids::{PartitionId, Term, VolumeId};
 use crate::marks::Branch;
 use crate::master::Master;
 use crate::master::adoption::survey::make_room;
-use crate::master::live::Live;
 use crate::master::nodes::fault_domains::prepare_groups;
 use crate::master::nodes::fresh::await_disks;
 use crate::master::replicas::cleanup::abandon;
 use crate::master::replicas::ongoing::Doing;
+use crate::model::Pool;
 use crate::model::cubefs::pools::MEMORY_STORE;
 use crate::model::{
     CreateIntent, DataPartition, Key, MediaType, MetaPartition, PartitionKey, PartitionKind,
@@ -23,7 +23,7 @@ use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::cluster::Moment;
 use crate::plan::cluster::broken::unusable_disks;
-use crate::plan::placement::{self, Chosen, Demand};
+use crate::plan::placement::{self, Chosen, Policy};
 use crate::plan::recovery::unrecorded::counter_of;
 use crate::plan::volumes::meta_partition::Range;
 use crate::state::{State, Txn};
@@ -86,9 +86,8 @@ async fn build_data_partitions(
     let record = moment.state.volumes.get(&volume).ok_or(errors::VOL_NOT_EXISTS)?;
     let (mut all, mut failed) = (Vec::new(), Vec::new());
     for _ in 0..count {
-        let demand = |live: &Live| Demand::data(&moment.view(&live.reports), record, media);
         let Ok(mut chosen) =
-            choose(master, &moment, record, demand).map_err(|why| failed.push(why))
+            choose(master, &moment, record, Pool::Data(media)).map_err(|why| failed.push(why))
         else {
             continue;
         };
@@ -191,9 +190,7 @@ pub async fn build_meta_partition(
     prepare_groups(master, volume).await?;
     let moment = master.moment();
     let record = moment.state.volumes.get(&volume).cloned().ok_or(errors::VOL_NOT_EXISTS)?;
-    let chosen = choose(master, &moment, &record, |live| {
-        Demand::meta(&moment.view(&live.reports), &record)
-    })?;
+    let chosen = choose(master, &moment, &record, Pool::Meta)?;
     let one = std::slice::from_ref(&chosen);
     let (id, creation) =
         commit_intents(master, PartitionKind::Meta, &record, one, term).await?.remove(0);
@@ -310,16 +307,16 @@ fn choose(
     master: &Master,
     moment: &Moment,
     volume: &Volume,
-    demand: impl FnOnce(&Live) -> Demand,
+    pool: Pool,
 ) -> Result<Chosen, ApiError> {
     let mut live = master.live();
     let live = &mut *live;
-    let demand = demand(live);
+    let policy = Policy::of(&moment.view(&live.reports), volume, pool);
     let mut random = || master.env.entropy.next_u64(Purpose::Placement);
     placement::choose_for(
         &moment.view(&live.reports),
         &mut live.selectors,
-        (&demand, Some(volume)),
+        (&policy, Some(volume)),
         &mut random,
     )
 }

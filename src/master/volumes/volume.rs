@@ -14,10 +14,11 @@ use crate::master::replicas::partitions::{
     discard_meta_partitions,
 };
 use crate::master::settings::UNFREEZE;
+use crate::model::Pool;
 use crate::model::{Counter, Key, MediaType, VersionList, Volume, VolumeIntent, VolumeStatus};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::placement::{Demand, Selectors, choose_for, zone_check};
+use crate::plan::placement::{Policy, Selectors, choose_for, zone_check};
 use crate::plan::volumes::meta_partition::initial_ranges;
 use crate::state::State;
 use crate::wire::reply::{ApiError, code, errors};
@@ -95,9 +96,10 @@ pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Api
 
 /// A dry run ends before the first commit, so it asks the placement for the volume's first partitions here.
 fn find_hosts(cluster: &Cluster<'_>, volume: &Volume) -> Result<(), ApiError> {
-    let data = initial_media(volume, cluster.state).map(|it| Demand::data(cluster, volume, it));
-    [Demand::meta(cluster, volume)].into_iter().chain(data).try_for_each(|demand| {
-        choose_for(cluster, &mut Selectors::default(), (&demand, Some(volume)), &mut || 0).map(drop)
+    let data =
+        initial_media(volume, cluster.state).map(|it| Policy::of(cluster, volume, Pool::Data(it)));
+    [Policy::of(cluster, volume, Pool::Meta)].into_iter().chain(data).try_for_each(|policy| {
+        choose_for(cluster, &mut Selectors::default(), (&policy, Some(volume)), &mut || 0).map(drop)
     })
 }
 

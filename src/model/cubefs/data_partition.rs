@@ -158,11 +158,6 @@ impl DataPartition {
         })
     }
 
-    /// The media type of the disks; unspecified means the cluster's legacy media type.
-    pub fn effective_media_type(&self, legacy: MediaType) -> MediaType {
-        self.media_type.or_legacy(legacy)
-    }
-
     /// A replica lies on this node.
     pub fn has_host(&self, addr: &str) -> bool {
         self.hosts.iter().any(|host| host == addr)

@@ -85,11 +85,6 @@ impl DataNode {
         zone_or_default(&self.zone_name)
     }
 
-    /// The media type of the disks; unspecified means the cluster's legacy media type.
-    pub fn effective_media_type(&self, legacy: MediaType) -> MediaType {
-        self.media_type.or_legacy(legacy)
-    }
-
     /// The node as a member of a partition's raft group.
     pub fn peer(&self) -> Peer {
         Peer {

@@ -179,7 +179,8 @@ impl Making<'_> {
     }
 
     fn add_node(&mut self, kind: PartitionKind, peer: Peer, zone: String, set: NodeSetId) {
-        let Peer { id, addr, raft_heartbeat: heartbeat_port, raft_replica: replica_port } = peer;
+        let Peer { id, addr, raft_heartbeat: heartbeat_port, raft_replica: replica_port, .. } =
+            peer;
         match kind {
             PartitionKind::Data => {
                 let node = DataNode::new(id, &addr, &zone, set, self.given.media);

@@ -2,8 +2,9 @@
 
 use super::backlog::{Backlog, Entry};
 use super::outages::{OF_ALL, TOGETHER_MIN};
-use super::part::{Flaws, Part, Replica};
+use super::part::{Part, Replica};
 use super::planner::{Place, Planner};
+use super::search::Choice;
 use super::status::Obstacle;
 use crate::autopilot::last_sizes;
 use crate::cluster::Cluster;
@@ -13,20 +14,12 @@ use crate::model::{Actor, Cause, Duty, PartitionKey, PartitionKind, Task};
 use crate::moves::gate::is_kept;
 use crate::moves::meta::allowed::is_time;
 use crate::mutants::mutant;
-use crate::placement::eligibility::NewReplica;
+use crate::placement::Fit;
 use crate::volumes::partition::may_be_loading;
 use std::time::Duration;
 
 /// Comparing so many node sets costs as much as examining a partition.
 const SETS_A_LOOK: usize = 16;
-
-/// A way to correct a partition: a replica that leaves, if any, and a node set for the new one.
-pub(super) struct Choice<'s> {
-    /// What is left to correct, and whether the replica changes its zone.
-    pub cost: (Flaws, bool),
-    from: Option<Replica>,
-    pub nodes: &'s [usize],
-}
 
 /// The last replica that left without a replacement was removed by `heal`, and clients have forgotten its node. A new
 /// data replica there would wait for that as a silent member, beside which a single one commits nothing.
@@ -105,9 +98,8 @@ impl Planner<'_> {
     /// Removes the replica without which the rest is placed best; among equals a follower on the fullest node.
     /// One that reports more bytes than all others stays: see `last_sizes.rs`. All are live, so all have reported.
     fn lower(&mut self, part: &Part<'_>) {
-        let (layout, rule) = (&self.layout, self.layout.rule(part));
-        let cost =
-            |it: &Replica| (layout.flaws(&rule, layout.staying(part, Some(it.node))), it.leads);
+        let layout = &self.layout;
+        let cost = |it: &Replica| (layout.fit(part, layout.staying(part, Some(it.node))), it.leads);
         let fill = |it: &Replica| layout.nodes[it.node].load.fill();
         let reports = layout.cluster.reports.data_partition(part.key.1);
         let size = |it: &Replica| Some(reports?.replica(layout.nodes[it.node].addr)?.contents.used);
@@ -257,93 +249,21 @@ impl Planner<'_> {
         part: &Part<'_>,
         leaving: &[Option<Replica>],
     ) -> Result<Option<(Option<Replica>, Place)>, Obstacle> {
-        let choices = self.choices(duty, part, leaving);
         let replicas: Vec<_> = leaving
             .iter()
             .map(|from| (*from, self.layout.new_replica(duty, part, *from)))
             .collect();
-        let ranks = choices.chunk_by(|a, b| a.cost == b.cost).map(<[_]>::iter);
+        let before = self.layout.fit(part, self.layout.staying(part, None));
+        let is_allowed = |&Choice { fit, changes_zone, .. }: &Choice<'_>| match duty {
+            _ if self.layout.cluster.rules.fault_domain && changes_zone => false,
+            Duty::Heal | Duty::Replicas => true,
+            Duty::Placement => Fit { sets: before.sets, ..fit } < before,
+            _ => fit < before && !changes_zone,
+        };
+        let all = replicas.iter().flat_map(|(from, replica)| self.choices(part, *from, replica));
+        let mut choices = Vec::from_iter(all.filter(is_allowed));
+        choices.sort_by_key(Choice::cost);
+        let ranks = choices.chunk_by(|a, b| a.cost() == b.cost()).map(<[_]>::iter);
         self.best_place(duty, part, ranks, &replicas, |at| self.layout.nodes[at].is_unsteady)
-    }
-
-    /// `None`: the best nodes are busy. `replicas` has the new replica for each one that may leave.
-    pub(super) fn best_place<'c>(
-        &self,
-        duty: Duty,
-        part: &Part<'_>,
-        ranks: impl Iterator<Item = impl Iterator<Item = &'c Choice<'c>> + Clone> + Clone,
-        replicas: &[(Option<Replica>, NewReplica<'_>)],
-        is_avoided: impl Fn(usize) -> bool,
-    ) -> Result<Option<(Option<Replica>, Place)>, Obstacle> {
-        let apart = self.emptiest(duty, part, ranks.clone(), replicas, &is_avoided);
-        if apart.is_ok() || duty == Duty::Placement {
-            return apart;
-        }
-        let sharing =
-            replicas.iter().map(|(from, it)| Some((*from, it.sharing(&self.layout.cluster)?)));
-        let sharing: Vec<_> = sharing.collect::<Option<_>>().ok_or(Obstacle::NoTarget)?;
-        self.emptiest(duty, part, ranks, &sharing, &is_avoided)
-    }
-
-    /// The emptiest node of the first rank that has room, and within a rank an avoided one last.
-    fn emptiest<'c>(
-        &self,
-        duty: Duty,
-        part: &Part<'_>,
-        ranks: impl Iterator<Item = impl Iterator<Item = &'c Choice<'c>> + Clone>,
-        replicas: &[(Option<Replica>, NewReplica<'_>)],
-        is_avoided: &dyn Fn(usize) -> bool,
-    ) -> Result<Option<(Option<Replica>, Place)>, Obstacle> {
-        let fill = |node: usize| self.layout.nodes[node].load.fill();
-        let replica = |from| replicas.iter().find(|it| it.0 == from).map(|it| &it.1);
-        for (equals, avoided) in ranks.flat_map(|it| [(it.clone(), false), (it, true)]) {
-            let all = equals.flat_map(|it| it.nodes.iter().map(|to| (it.from, *to)));
-            let all = all.filter(|(_, to)| is_avoided(*to) == avoided);
-            let places = |now| {
-                all.clone().filter_map(move |(from, to)| {
-                    Some((from, self.place(duty, part, (replica(from)?, to), now)?))
-                })
-            };
-            if places(false).next().is_some() {
-                let gap = |(from, to): &(Option<Replica>, Place)| {
-                    from.map_or(0.0, |it| fill(it.node)) - fill(to.0)
-                };
-                return Ok(places(true).max_by(|a, b| gap(a).total_cmp(&gap(b))));
-            }
-        }
-        Err(Obstacle::NoTarget)
-    }
-
-    /// Cheapest first.
-    pub(super) fn choices(
-        &self,
-        duty: Duty,
-        part: &Part<'_>,
-        leaving: &[Option<Replica>],
-    ) -> Vec<Choice<'_>> {
-        let (layout, rule) = (&self.layout, self.layout.rule(part));
-        let before = layout.flaws(&rule, layout.staying(part, None));
-
-        let mut choices = Vec::new();
-        for from in leaving.iter().copied() {
-            let staying = layout.staying(part, from.map(|it| it.node));
-            let old = &layout.nodes[from.unwrap_or(part.replicas[0]).node];
-            // `place` keeps the new replica off these machines.
-            let machines = layout.sharing_a_machine(staying.clone(), 1);
-            for (_, nodes) in layout.racks.iter().filter(|(of, _)| of.0 == part.key.0) {
-                let new = &layout.nodes[nodes[0]];
-                let flaws = Flaws { machines, ..layout.flaws(&rule, staying.clone().chain([new])) };
-                let is_allowed = match duty {
-                    _ if layout.cluster.rules.fault_domain && new.zone != old.zone => false,
-                    Duty::Heal | Duty::Replicas => true,
-                    Duty::Placement => Flaws { sets: before.sets, ..flaws } < before,
-                    _ => flaws < before && new.zone == old.zone,
-                };
-                let cost = (flaws, new.zone != old.zone);
-                choices.extend(is_allowed.then_some(Choice { cost, from, nodes }));
-            }
-        }
-        choices.sort_by_key(|it| it.cost);
-        choices
     }
 }

@@ -54,11 +54,13 @@ pub(super) struct Disk<'a> {
     pub path: &'a str,
     pub load: Load,
     pub is_open: bool,
+    /// It works, but has had an I/O error.
+    pub is_doubtful: bool,
     /// `space` is relieving it.
     pub is_full: bool,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(super) struct Node<'a> {
     pub site: Site<'a>,
     pub load: Load,
@@ -90,7 +92,25 @@ impl<'a> Deref for Node<'a> {
     }
 }
 
-impl Node<'_> {
+impl<'a> Node<'a> {
+    fn new(site: Site<'a>, load: Load) -> Self {
+        Self {
+            site,
+            load,
+            disks: Vec::new(),
+            broken_disks: Vec::new(),
+            failing: Vec::new(),
+            vacancies: 0,
+            pending: 0,
+            is_up: site.liveness().is_active(),
+            is_lost: false,
+            is_unsteady: false,
+            is_withdrawn: false,
+            is_spared: false,
+            is_settled: false,
+        }
+    }
+
     pub fn disk(&self, path: &str) -> Option<usize> {
         self.disks.iter().position(|it| it.path == path || it.path.is_empty())
     }
@@ -151,7 +171,7 @@ impl<'a> Layout<'a> {
         layout
     }
 
-    /// A drain uses the nodes that the duties leave alone, such as those in maintenance, if no others are left.
+    /// An operator's move uses the nodes and disks that the duties leave alone, such as those in maintenance, if no others are left.
     pub fn admit_last_resorts(&mut self) {
         let (cluster, any) =
             (&self.cluster, NewReplica { chooser: Chooser::Drain, ..NewReplica::default() });
@@ -159,6 +179,10 @@ impl<'a> Layout<'a> {
             node.vacancies = vacancies(cluster, node);
             node.is_unsteady |=
                 OF_NODES.iter().any(|rule| any.on(cluster, node).force_of(rule) > Force::Waived);
+            if node.disks.iter().all(|disk| !disk.is_open) {
+                node.disks.iter_mut().for_each(|disk| disk.is_open = disk.is_doubtful);
+                node.is_unsteady = true;
+            }
         }
     }
 
@@ -183,7 +207,7 @@ fn vacancies(cluster: &Cluster<'_>, node: &Site<'_>) -> u64 {
 }
 
 fn data_node<'a>(cluster: &Cluster<'a>, record: &'a DataNode) -> Node<'a> {
-    let (report, liveness) = cluster.heard_data_node(&record.addr);
+    let report = cluster.data_node(&record.addr);
 
     let has = |disk: &DiskStat, status: PartitionStatus| disk.status == i64::from(status.0);
 
@@ -191,18 +215,15 @@ fn data_node<'a>(cluster: &Cluster<'a>, record: &'a DataNode) -> Node<'a> {
         path: &it.disk_path,
         load: Load::new(it.total, it.used),
         is_open: of_disk(Some(record), report, it) == Force::Waived,
+        is_doubtful: of_disk(Some(record), report, it) == Force::LastResort,
         is_full: false,
     };
     let mut node = Node {
-        site: Site::data(cluster, record),
-        load: Load::new(report.total, report.used),
         disks: report.disk_stats.iter().map(disk).collect(),
         broken_disks: broken::disks(cluster.state, report).collect(),
         failing: broken::partitions(report).collect(),
-
-        is_up: liveness.is_active(),
         is_withdrawn: data_node_offline(record) || record.rd_only,
-        ..Node::default()
+        ..Node::new(Site::data(cluster, record), Load::new(report.total, report.used))
     };
     // The node counts a drained disk as capacity.
     let is_drained = |it: &&DiskStat| {
@@ -219,14 +240,11 @@ fn data_node<'a>(cluster: &Cluster<'a>, record: &'a DataNode) -> Node<'a> {
 }
 
 fn meta_node<'a>(cluster: &Cluster<'a>, record: &'a MetaNode) -> Node<'a> {
-    let (report, liveness) = cluster.heard_meta_node(&record.addr);
+    let report = cluster.meta_node(&record.addr);
     Node {
-        site: Site::meta(cluster, record),
-        load: Load::new(report.total, report.used),
-        is_up: liveness.is_active(),
         is_withdrawn: record.rd_only
             || report.to_be_offline
             || drain::meta::is_active(cluster.state, &record.addr),
-        ..Node::default()
+        ..Node::new(Site::meta(cluster, record), Load::new(report.total, report.used))
     }
 }

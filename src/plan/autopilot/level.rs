@@ -143,7 +143,7 @@ impl<'a> Planner<'a> {
         };
         for (at, node) in self.layout.nodes.iter_mut().enumerate().filter(|(_, it)| serves(it)) {
             let set = (node.kind == PartitionKind::Meta).then_some(node.set);
-            members.entry((node.kind, node.zone, node.media, set)).or_default().push(at);
+            members.entry((node.kind, node.zone, node.pool, set)).or_default().push(at);
             let marks = Marks::of(state, node.kind);
             for disk in node.disks.iter_mut().filter(|it| it.load.fill() > marks.relieved) {
                 let name = format!("disk {} {}", node.site.addr, disk.path);
@@ -152,10 +152,10 @@ impl<'a> Planner<'a> {
             }
         }
         self.groups.clear();
-        for ((kind, zone, media, set), nodes) in members {
+        for ((kind, zone, pool, set), nodes) in members {
             let loads = || nodes.iter().map(|at| self.layout.nodes[*at].load);
             let load = Load::new(sum(loads().map(|it| it.total)), sum(loads().map(|it| it.used)));
-            let of = set.map_or(media.text().to_owned(), |it| format!("meta {it}"));
+            let of = set.map_or(pool.media().text().to_owned(), |it| format!("meta {it}"));
             let (name, marks) = (format!("zone {zone} {of}"), Marks::of(state, kind));
             let limit = if before.contains(&name) { marks.even } else { marks.uneven };
             let is_uneven = loads().any(|it| (it.fill() - load.fill()).abs() > limit);
@@ -176,7 +176,7 @@ impl<'a> Planner<'a> {
             let fills = || group.nodes.iter().map(|at| self.layout.nodes[*at].load.fill());
             Spread {
                 zone: first.zone.to_owned(),
-                media: first.media,
+                media: first.pool.media(),
                 nodes: group.nodes.len(),
                 lowest: fills().fold(f64::MAX, f64::min),
                 mean: group.load.fill(),

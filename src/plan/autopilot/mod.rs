@@ -16,7 +16,6 @@
 mod backlog;
 mod brakes;
 mod correct;
-mod drains;
 pub mod forecast;
 mod history;
 pub(crate) mod last_sizes;
@@ -28,17 +27,19 @@ mod part;
 mod planner;
 mod preview;
 mod reasons;
+mod search;
 mod status;
+mod targets;
 #[cfg(test)]
 mod tests;
 mod what_if_lost;
 
 pub use brakes::explain;
-pub use drains::{Drains, Refusal};
 pub use outages::meets_fuse;
 pub use planner::repair_room;
 pub use preview::{Preview, WhatIf};
 pub use status::{Obstacle, Progress, Proposal, Spread, Status};
+pub use targets::{Refusal, Targets};
 pub(crate) use what_if_lost::stranded;
 
 use crate::cluster::Cluster;

@@ -1,22 +1,23 @@
 //! A data or meta partition as the autopilot sees it, and what it needs.
 
 use super::layout::{Layout, Node};
-use crate::cluster::Cluster;
 use crate::cluster::replica_life::Life;
 use crate::ids::PartitionId;
 use crate::integrity::copies::is_condemned;
+use crate::model::Pool;
 use crate::model::{
-    Cause, DecommissionStatus, Duty, Freeze, MediaType, PartitionKey, PartitionKind, Phase,
-    RestoreReplica, Volume,
+    Cause, DecommissionStatus, Duty, Freeze, PartitionKey, PartitionKind, Phase, RestoreReplica,
+    Volume,
 };
 use crate::model::{InternedList, Members};
 use crate::moves::disks::has_failed;
 use crate::moves::precedence::{Rank, yields};
 use crate::moves::room::size_of;
 use crate::mutants::mutant;
+use crate::placement::eligibility::Site;
 use crate::placement::eligibility::{Chooser, NewReplica};
 use crate::placement::racks::RackLevel;
-use crate::placement::{ZoneRule, distinct, machine};
+use crate::placement::{Fit, Policy, shared_machines};
 use crate::quorum::Quorum;
 use crate::state::State;
 use crate::volumes::partition::{Partition, is_lost, is_stuck, life_of};
@@ -53,7 +54,7 @@ impl Replica {
 pub(super) struct Part<'a> {
     pub key: PartitionKey,
     pub volume: &'a Volume,
-    pub media: MediaType,
+    pub pool: Pool,
     /// Bytes on disk, or an estimate of a meta replica's memory.
     pub size: u64,
     hosts: &'a InternedList<String>,
@@ -129,13 +130,21 @@ pub(super) fn keys_from(
 impl<'a> Layout<'a> {
     /// `None` for a partition that is discarded, being created or deleted, or on an unknown node.
     pub fn part(&self, key @ (kind, id): PartitionKey) -> Option<Part<'a>> {
+        let (state, part) = (self.cluster.state, self.any_part(key)?);
+        let dp = state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
+        let is_managed = dp.is_none_or(|it| !it.is_discard && it.partition_type == 0)
+            && part.replicas.len() == part.hosts.len()
+            && !may_be_removed(part.volume)
+            && !state.volume_intents.contains_key(&part.volume.id);
+        is_managed.then_some(part)
+    }
+
+    /// Also one that the duties leave alone. Its replicas on unknown nodes are left out.
+    pub fn any_part(&self, key @ (kind, id): PartitionKey) -> Option<Part<'a>> {
         let (cluster, state) = (&self.cluster, self.cluster.state);
-        let part = match kind {
+        Some(match kind {
             PartitionKind::Data => {
-                let dp = state
-                    .data_partitions
-                    .get(&id)
-                    .filter(|it| !it.is_discard && it.partition_type == 0)?;
+                let dp = state.data_partitions.get(&id)?;
                 // A failed addition leaves its flag, which as in v3.5.3 blocks only the next request.
                 let is_left_over = dp.restore_replica == RestoreReplica::FORBIDDEN
                     && !state.moves.contains_key(&key);
@@ -147,11 +156,11 @@ impl<'a> Layout<'a> {
                 Part {
                     key,
                     volume: state.volumes.get(&dp.vol_id)?,
-                    media: dp.effective_media_type(cluster.rules.legacy_media_type),
+                    pool: cluster.pool_of(dp),
                     size: size_of(cluster, id),
                     hosts: &dp.hosts,
                     peers: &dp.peers,
-                    replicas: self.replicas(&**dp, |host| dp.disk_on(host).unwrap_or_default())?,
+                    replicas: self.replicas(&**dp, |host| dp.disk_on(host).unwrap_or_default()),
                     count: dp.replica_num.into(),
                     is_plain: may_resize && is_unmarked,
                     may_resize,
@@ -165,27 +174,25 @@ impl<'a> Layout<'a> {
                 Part {
                     key,
                     volume: state.volumes.get(&mp.vol_id)?,
-                    media: MediaType::UNSPECIFIED,
+                    pool: cluster.pool_of(mp),
                     size: self.memory.of(cluster, mp),
                     hosts: &mp.hosts,
                     peers: &mp.peers,
-                    replicas: self.replicas(&**mp, |_| "")?,
+                    replicas: self.replicas(&**mp, |_| ""),
                     count: mp.replica_num.into(),
                     is_plain,
                     may_resize: is_plain,
                     may_grow: is_plain,
                 }
             }
-        };
-        (!may_be_removed(part.volume) && !state.volume_intents.contains_key(&part.volume.id))
-            .then_some(part)
+        })
     }
 
     fn replicas<'p, P: Partition>(
         &self,
         partition: &P,
         disk_on: impl Fn(&str) -> &'p str,
-    ) -> Option<Vec<Replica>> {
+    ) -> Vec<Replica> {
         let (cluster, id) = (&self.cluster, partition.id());
         let reported = partition.reported(cluster.reports);
         let replica = |(position, host): (usize, &String)| {
@@ -221,7 +228,7 @@ impl<'a> Layout<'a> {
                 fault,
             })
         };
-        partition.hosts().iter().enumerate().map(replica).collect()
+        partition.hosts().iter().enumerate().filter_map(replica).collect()
     }
 
     /// The replica that is replaced first: a dead one.
@@ -257,7 +264,7 @@ impl<'a> Layout<'a> {
         if let Some(replica) = self.faulty(part) {
             return replica.fault;
         }
-        let flaws = self.flaws(&self.rule(part), self.staying(part, None));
+        let fit = self.fit(part, self.staying(part, None));
         let wanted = match part.key.0 {
             PartitionKind::Data => part.volume.dp_replica_num.into(),
             PartitionKind::Meta => part.count,
@@ -268,18 +275,18 @@ impl<'a> Layout<'a> {
             (!self.cluster.state.may_lack_replicas()).then_some(Cause::TooFewReplicas)
         } else if part.count < wanted || (part.count > wanted && part.volume.removes_replicas) {
             Some(Cause::MoreReplicas)
-        } else if flaws.zones > 0 {
+        } else if fit.zones > 0 {
             Some(Cause::WrongZones)
-        } else if flaws.machines > 0 {
+        } else if fit.machines > 0 {
             Some(Cause::SameMachine)
-        } else if flaws.racks > 0 && self.should_spread(part) {
+        } else if fit.racks > 0 && self.should_spread(part) {
             Some(if mutant!("a shared rack is blamed on zones") {
                 Cause::WrongZones
             } else {
                 Cause::SameRack
             })
         } else {
-            (flaws.sets > 0).then_some(Cause::SeveralSets)
+            (fit.sets > 0).then_some(Cause::SeveralSets)
         }
     }
 
@@ -296,8 +303,13 @@ impl<'a> Layout<'a> {
             })
     }
 
-    pub fn rule(&self, part: &Part<'_>) -> ZoneRule<'a> {
-        self.zones.rule(&self.cluster, part.volume, (part.key.0, part.media))
+    /// How the partition would fit its volume's policy on these hosts.
+    pub fn fit<'s>(
+        &self,
+        part: &Part<'_>,
+        hosts: impl Iterator<Item = &'s Site<'s>> + Clone,
+    ) -> Fit {
+        Policy::of(&self.cluster, part.volume, part.pool).fit(&self.cluster, &self.zones, hosts)
     }
 
     /// The replica that a duty would put in the place of `from`.
@@ -312,7 +324,7 @@ impl<'a> Layout<'a> {
             chooser: Chooser::Duty(duty),
             volume: Some(part.volume),
             partition: Some(part.key.1),
-            media: part.media,
+            pool: part.pool,
             from: from.map(|it| self.nodes[it.node].site),
             staying: staying.map(|it| self.nodes[it.node].site).collect(),
             is_repair: duty == Duty::Heal,
@@ -323,7 +335,7 @@ impl<'a> Layout<'a> {
         let may_share_machine = match duty {
             Duty::Space | Duty::Balance => is_no_worse,
             Duty::Placement => {
-                is_no_worse && self.sharing_a_machine(self.staying(part, None), 0) == 0
+                is_no_worse && shared_machines(&self.cluster, self.staying(part, None), 0) == 0
             }
             _ => false,
         };
@@ -335,56 +347,11 @@ impl<'a> Layout<'a> {
         &'s self,
         part: &'s Part<'_>,
         leaving: Option<usize>,
-    ) -> impl Iterator<Item = &'s Node<'s>> + Clone {
+    ) -> impl Iterator<Item = &'s Site<'s>> + Clone {
         let nodes: &'s [Node<'s>] = &self.nodes;
         part.replicas
             .iter()
             .filter(move |it| Some(it.node) != leaving)
-            .map(move |it| &nodes[it.node])
+            .map(move |it| &nodes[it.node].site)
     }
-
-    /// How many of these hosts should be on other machines, once `added` replicas have joined them on machines of
-    /// their own. Where sharing is allowed, it still endangers overwrites.
-    pub fn sharing_a_machine<'s>(
-        &self,
-        hosts: impl Iterator<Item = &'s Node<'s>> + Clone,
-        added: usize,
-    ) -> usize {
-        let Cluster { state, rules, .. } = self.cluster;
-        let is_data = || hosts.clone().all(|it| it.kind == PartitionKind::Data);
-        let most = match rules.several_replicas_per_machine {
-            false => usize::MAX,
-            true if state.has_shared_machine() && is_data() => state.data_machine_count(),
-            true => return 0,
-        };
-        let machines = distinct(hosts.clone().map(|it| machine(it.addr)));
-        (hosts.count() + added).min(most).saturating_sub(machines + added)
-    }
-
-    pub fn flaws<'s>(
-        &self,
-        rule: &ZoneRule<'_>,
-        hosts: impl Iterator<Item = &'s Node<'s>> + Clone,
-    ) -> Flaws {
-        let (zones, rules) = (hosts.clone().map(|it| it.zone), self.cluster.rules);
-        let sets =
-            || distinct(hosts.clone().map(|it| it.set)).saturating_sub(distinct(zones.clone()));
-        let racks = hosts.clone().filter_map(|it| it.rack);
-        Flaws {
-            zones: rule.violations(zones.clone()),
-            machines: self.sharing_a_machine(hosts.clone(), 0),
-            racks: racks.clone().count() - distinct(racks),
-            // A fault domain spreads replicas over node sets on purpose.
-            sets: if rules.fault_domain { 0 } else { sets() },
-        }
-    }
-}
-
-/// How many replicas break each rule of placement, the most important rule first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Flaws {
-    pub zones: usize,
-    pub machines: usize,
-    pub racks: usize,
-    pub sets: usize,
 }

@@ -16,7 +16,7 @@ use crate::model::{
 };
 use crate::moves::settling::has_copied;
 use crate::mutants::mutant;
-use crate::placement::eligibility::{NewReplica, OF_REPLICAS, Site};
+use crate::placement::eligibility::Site;
 use crate::volumes::writes::Budgets;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -303,34 +303,6 @@ impl<'a> Planner<'a> {
         let (cluster, (kind, id)) = (&self.layout.cluster, part.key);
         let dp = cluster.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
         dp.is_some_and(|it| self.budgets.is_only_writable(cluster, it))
-    }
-
-    /// A node or disk stays within the duty's limit with a replica of the partition.
-    pub fn has_room(&self, duty: Duty, part: &Part<'_>, load: &Load) -> bool {
-        let (limit, reserve) = fill_limit(&self.layout.cluster, part.key.0, duty);
-        load.peak(part.size) <= limit && load.peak(part.size.saturating_add(reserve)) < 1.0
-    }
-
-    /// The emptiest disk of a node that may take the replica. `now`: it must have a free slot.
-    pub fn place(
-        &self,
-        duty: Duty,
-        part: &Part<'_>,
-        (replica, to): (&NewReplica<'_>, usize),
-        now: bool,
-    ) -> Option<Place> {
-        let (node, cluster) = (&self.layout.nodes[to], &self.layout.cluster);
-        let has_room = |it: &Load| self.has_room(duty, part, it);
-        let is_free = |disk| !now || self.has_slot(duty, (to, disk), |it| it.writes);
-        let is_eligible = node.vacancies > 0
-            && is_free(None)
-            && has_room(&node.load)
-            && part.on(to).is_none()
-            && !(duty == Duty::Balance && self.history.has_left(part.key, node.id))
-            && replica.on(cluster, node).passes(OF_REPLICAS);
-        let disks = is_eligible.then_some(&node.disks)?.iter().enumerate();
-        let open = disks.filter(|(at, it)| it.is_open && has_room(&it.load) && is_free(Some(*at)));
-        open.min_by(|a, b| a.1.load.fill().total_cmp(&b.1.load.fill())).map(|(disk, _)| (to, disk))
     }
 
     /// What `balance` may copy in 24 hours.

@@ -1,9 +1,9 @@
 //! Asks the planner whether the replicas of a machine would find targets.
 
-use super::drains::NO_HISTORY;
 use super::layout::Layout;
 use super::planner::Planner;
 use super::record_of;
+use super::targets::NO_HISTORY;
 use crate::cluster::Cluster;
 use crate::model::{Autopilot, Duty, PartitionKey, PartitionKind};
 use crate::placement::eligibility::Site;

@@ -36,8 +36,6 @@ const STORAGE_CLASSES: Capability = since(Release::V3_5_0, "joining replicas on 
 pub const PACKET_VERSION: Capability = since(Release::V3_5_0, "numbering an extent");
 /// A data node reports the space on each disk.
 pub const DISK_STATS: Capability = since(Release::V3_5_1, "reporting disks");
-/// A meta node responds to the question whether a raft group is complete.
-pub const GROUP_CHECK: Capability = since(Release::V3_5_1, "checking a raft group");
 /// A meta replica reports its raft members.
 const META_MEMBERS: Capability = since(Release::V3_5_2, "checking raft members");
 /// A data node reports its lost disks.

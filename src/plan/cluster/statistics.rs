@@ -91,8 +91,7 @@ pub fn refresh(cluster: &Cluster<'_>, previous: &Statistics) -> Statistics {
         state.meta_nodes.values().map(|node| meta_node(cluster, node)).collect();
     let mut media: BTreeMap<MediaType, Space> = BTreeMap::new();
     for node in state.data_nodes.values() {
-        let sum =
-            media.entry(node.effective_media_type(cluster.rules.legacy_media_type)).or_default();
+        let sum = media.entry(cluster.pool_of(node).media()).or_default();
         let space = data_node(cluster, node).space;
         *sum = Space {
             total: sum.total.saturating_add(space.total),

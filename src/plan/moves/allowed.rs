@@ -15,7 +15,7 @@ use crate::model::{
 use crate::moves::fence;
 use crate::mutants::mutant;
 use crate::placement::eligibility::{
-    Chooser, LEFTOVER, MEDIUM, MIXED_RELEASES, NewReplica, RELEASE, Site,
+    Chooser, LEFTOVER, MIXED_RELEASES, NewReplica, POOL, RELEASE, Site,
 };
 use crate::quorum::Quorum;
 use crate::state::State;
@@ -431,7 +431,7 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
         return Err(ApiError::internal(no_node("data", addr)));
     };
     let (id, replica) = (dp.partition_id, NewReplica::data(cluster, Chooser::Request, dp, ""));
-    replica.on(cluster, &node).require(&[&MEDIUM])?;
+    replica.on(cluster, &node).require(&[&POOL])?;
     if dp.partition_type != 0 {
         return Err(ApiError::internal(format!(
             "action[addDataReplica] [{id}] is not normal dp, not support add or delete replica"

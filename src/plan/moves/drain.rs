@@ -1,5 +1,5 @@
 //! Drains. A drain is a stored goal: this node or disk should be empty. v3.5.3's records hold it, so one that
-//! another release has begun continues. The autopilot's planner ([`Drains`]) chooses each target, and when the copy starts.
+//! another release has begun continues. The autopilot's planner ([`Targets`]) chooses each target, and when the copy starts.
 //!
 //! A data node is drained disk by disk, and a disk queues a move for each partition. Progress is counted from the
 //! partitions' records (`disks.rs`). The leader polls [`node::next`], [`disk::next`] and [`meta::round`], and commits
@@ -13,10 +13,11 @@ pub mod node;
 mod tests;
 
 use super::precedence::Rank;
-use crate::autopilot::{Drains, Refusal};
+use crate::autopilot::{Refusal, Targets};
 use crate::cluster::Cluster;
 use crate::go::List;
 use crate::limits;
+use crate::model::InPool;
 use crate::model::{
     DataNode, DataPartition, DecommissionStatus, Ending, MediaType, Move, PartitionKind, PastMove,
 };
@@ -88,7 +89,7 @@ pub fn generation(wall_secs: i64) -> u64 {
     wall_secs.max(0).unsigned_abs()
 }
 
-/// The planner chooses the target of this queued move: it serves a drain, and no request has said where it goes.
+/// This queued move serves a drain, and no request has said where it goes.
 pub fn plans(state: &State, dp: &DataPartition, mv: &Move) -> bool {
     let mut drains = state.decommission_disks_of(&mv.from);
     !mv.to_given
@@ -100,15 +101,18 @@ pub fn plans(state: &State, dp: &DataPartition, mv: &Move) -> bool {
         })
 }
 
-/// [`Drains::target`] for such a move.
+/// The node that takes the replica of such a move.
+///
+/// # Errors
+/// None can, or not now.
 pub fn data_target(
     cluster: &Cluster<'_>,
-    drains: &mut Drains<'_>,
+    targets: &mut Targets<'_>,
     dp: &DataPartition,
     mv: &Move,
-) -> Option<Result<String, Refusal>> {
+) -> Result<String, Refusal> {
     let replica = NewReplica::data(cluster, Chooser::Drain, dp, &mv.from);
-    drains.target((PartitionKind::Data, dp.partition_id), replica, &mv.attempts)
+    targets.for_drain((PartitionKind::Data, dp.partition_id), replica, &mv.attempts)
 }
 
 /// Checks the target of a drain. An empty `to` means any node.
@@ -124,7 +128,7 @@ fn check_target(
     let target =
         state.data_node_by_addr(to).ok_or_else(|| DrainError::UnknownAddress(to.into()))?;
     let legacy = state.settings.legacy_data_media_type;
-    let (source, target) = (node.effective_media_type(legacy), target.effective_media_type(legacy));
+    let (source, target) = (node.pool(legacy).media(), target.pool(legacy).media());
     if source != target {
         return Err(media_differ(source, target));
     }

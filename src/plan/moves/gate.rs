@@ -157,7 +157,6 @@ fn only_version(why: String) -> Refusal {
 }
 
 fn check_move(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<(), Refusal> {
-    let state = cluster.state;
     let Move { from, proof, .. } = mv;
     // Such a move has begun because the replica was dead.
     let leaves_first = mv.task == Task::Replace && !mv.to.addr.is_empty() && !mv.fence.is_bypassed;

@@ -6,6 +6,7 @@ use crate::cluster::Cluster;
 use crate::cluster::capability::{MOVES, may_copy};
 use crate::cluster::reports::Reports;
 use crate::ids::NodeSetId;
+use crate::model::InPool;
 use crate::model::{
     Actor, DataPartition, DecommissionStatus, DecommissionType, Move, Origin, PartitionKind, Phase,
     StepTaken, Task,
@@ -164,10 +165,8 @@ fn media_fit(cluster: &Cluster<'_>, request: &DecommissionRequest) -> Result<(),
     let unknown = |addr: &str| text(no_node("data", addr));
     let node = |addr: &str| state.data_node_by_addr(addr).ok_or_else(|| unknown(addr));
     if !request.to.is_empty() {
-        let (from, to) = (
-            node(&request.from)?.effective_media_type(legacy),
-            node(&request.to)?.effective_media_type(legacy),
-        );
+        let (from, to) =
+            (node(&request.from)?.pool(legacy).media(), node(&request.to)?.pool(legacy).media());
         if from != to {
             return Err(text(format!(
                 "dstNode mediaType({}) not match srcNode mediaType({})",

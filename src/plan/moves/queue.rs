@@ -6,7 +6,7 @@ use super::precedence::{is_automatic, is_stalled};
 use super::room::{Incoming, may_be_reserved, size_of};
 use super::settling::has_copied;
 use super::{BACK_WITHIN, LATE_MAX, MoveChange, allowed, attempts, drain, mark};
-use crate::autopilot::{Drains, Refusal};
+use crate::autopilot::{Refusal, Targets};
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
 use crate::model::{
@@ -17,9 +17,9 @@ use crate::volumes::local_clients;
 use crate::volumes::writes::{Budgets, leaves_half};
 
 use crate::moves::waits::Reason;
+use crate::placement::Selectors;
 use crate::placement::eligibility::{Chooser, NewReplica, Site};
 use crate::placement::usable::data_node_writable;
-use crate::placement::{self, Random, Selectors, data_target_for};
 use crate::state::State;
 use crate::volumes::partition::live_hosts;
 use crate::wire::peer::Peer;
@@ -124,10 +124,9 @@ fn awaits_scrub(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
 pub fn admit(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,
-    (loads, drains): (&mut Loads, &mut Drains<'_>),
+    (loads, targets): (&mut Loads, &mut Targets<'_>),
     dp: &DataPartition,
     mv: &Move,
-    random: &mut Random<'_>,
 ) -> Result<MoveChange, Reason> {
     let fail = |condition: &str, why: String| {
         Ok(MoveChange::Fail { condition: condition.to_owned(), why: ApiError::internal(why) })
@@ -191,12 +190,14 @@ pub fn admit(
     let may_end = dp.has_host(&mv.from) || mv.task == Task::Add;
     let named = mv.to_given.then_some(mv.to.addr.as_str());
     let is_planned = drain::plans(cluster.state, dp, mv);
-    let planned = is_planned.then(|| drain::data_target(cluster, drains, dp, mv)).flatten();
-    let found = match planned {
-        Some(Ok(to)) => Ok(to),
-        Some(Err(Refusal::Busy)) => return Err(Reason::CopyLimit),
-        Some(Err(Refusal::NoTarget(why))) => Err(why),
-        None => target(cluster, selectors, incoming, dp, mv, random),
+    let found = if is_planned {
+        match drain::data_target(cluster, targets, dp, mv) {
+            Ok(to) => Ok(to),
+            Err(Refusal::Busy) => return Err(Reason::CopyLimit),
+            Err(Refusal::NoTarget(why)) => Err(why),
+        }
+    } else {
+        target(cluster, targets, incoming, dp, mv)
     };
     let to = match found {
         Ok(to)
@@ -211,15 +212,7 @@ pub fn admit(
         // Those on their way may go to other disks, or be given up.
         Err(why)
             if *incoming != Incoming::default()
-                && target(
-                    cluster,
-                    &mut selectors.clone(),
-                    &Incoming::default(),
-                    dp,
-                    mv,
-                    random,
-                )
-                .is_ok() =>
+                && target(cluster, targets, &Incoming::default(), dp, mv).is_ok() =>
         {
             return Err(Reason::NoTarget { why: why.to_string() });
         }
@@ -256,8 +249,8 @@ pub fn admit(
         loads.budgets(cluster).leaves_another(cluster, dp)?;
     }
     loads.add(cluster.state, dp.vol_id, &to, (&first, &disk));
-    drains.take((PartitionKind::Data, id));
-    if drains.disk((PartitionKind::Data, id)).is_some() {
+    targets.take((PartitionKind::Data, id));
+    if !mv.to_given {
         selectors.count(PartitionKind::Data, &to);
     }
     loads.budgets.iter_mut().for_each(|it| it.take(dp.vol_id, id));
@@ -309,34 +302,21 @@ fn source_is_free(
     Ok(())
 }
 
-/// The node that takes the replica: the requested one, or the best.
+/// The node that takes the replica of a request: the named one, or the best.
 fn target(
     cluster: &Cluster<'_>,
-    selectors: &mut Selectors,
+    targets: &mut Targets<'_>,
     incoming: &Incoming,
     dp: &DataPartition,
     mv: &Move,
-    random: &mut Random<'_>,
 ) -> Result<String, ApiError> {
     if mv.to_given {
         return given(cluster, incoming, dp, mv);
     }
-    let to_set = (mv.to_set != NodeSetId(0)).then_some(mv.to_set);
-    best_target(cluster, selectors, incoming, dp, (&mv.from, to_set), random)
-}
-
-/// The best node with room for the replica that leaves `from`. If that is empty, one is added.
-pub fn best_target(
-    cluster: &Cluster<'_>,
-    selectors: &mut Selectors,
-    incoming: &Incoming,
-    dp: &DataPartition,
-    (from, to_set): (&str, Option<NodeSetId>),
-    random: &mut Random<'_>,
-) -> Result<String, ApiError> {
-    let replica = NewReplica::data(cluster, Chooser::Drain, dp, from).beside(cluster, incoming);
-    let step = placement::Move { from, to_set, avoid: &[] };
-    data_target_for(cluster, selectors, (dp, &replica), step, random)
+    let mut replica =
+        NewReplica::data(cluster, Chooser::Drain, dp, &mv.from).beside(cluster, incoming);
+    replica.set = (mv.to_set != NodeSetId(0)).then_some(mv.to_set);
+    targets.for_request((PartitionKind::Data, dp.partition_id), replica, &mv.attempts)
 }
 
 fn given(
@@ -422,9 +402,9 @@ mod tests {
             ..Move::default()
         };
         let decide = |world: &World| {
-            let (cluster, mut random) = (world.view(), crate::world::random(1));
-            let taken = (&mut Loads::default(), &mut Drains::new(&cluster));
-            admit(&cluster, &mut Selectors::default(), taken, &dp, &mv, &mut random)
+            let cluster = world.view();
+            let taken = (&mut Loads::default(), &mut Targets::new(&cluster));
+            admit(&cluster, &mut Selectors::default(), taken, &dp, &mv)
         };
         assert!(decide(&world).is_err());
         world.pass(20);

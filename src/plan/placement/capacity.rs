@@ -1,12 +1,12 @@
-//! What a zone's nodes of one kind and medium have room for, and what they lack.
+//! What a zone's nodes of one pool have room for, and what they lack.
 
 use crate::autopilot::{repair_room, stranded};
 use crate::cluster::Cluster;
 use crate::cluster::liveness::Liveness;
 use crate::cluster::reports::sum;
-use crate::model::{MediaType, PartitionKind};
+use crate::model::Pool;
 use crate::placement::eligibility::{Facts, Site};
-use crate::placement::{Demand, Selectors, choose, machine};
+use crate::placement::{Policy, Selectors, choose, machine};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The default of a volume.
@@ -15,11 +15,9 @@ pub const REPLICAS: usize = 3;
 const TRIALS_MAX: usize = 50_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Verdict {
     pub zone: String,
-    pub kind: PartitionKind,
-    pub media: MediaType,
+    pub pool: Pool,
     /// The nodes that are up, and those of them that are too full for a new partition.
     pub up: usize,
     pub full: usize,
@@ -36,7 +34,7 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    /// One for each zone, kind and medium that has a node. None while a new leader awaits reports.
+    /// One for each zone and pool that has a node. None while a new leader awaits reports.
     pub fn all(cluster: &Cluster<'_>) -> Vec<Self> {
         Self::within(cluster, TRIALS_MAX)
     }
@@ -47,7 +45,7 @@ impl Verdict {
             if site.liveness() == Liveness::Unknown {
                 return Vec::new();
             }
-            pools.entry((site.zone, site.kind, site.media)).or_default().push(site);
+            pools.entry((site.zone, site.pool)).or_default().push(site);
         }
         let limit = trials / cluster.nodes().count().max(1) / pools.len().max(1);
         pools.values().map(|nodes| Self::of(cluster, nodes, limit)).collect()
@@ -66,7 +64,7 @@ impl Verdict {
 
     /// The planner places at most `limit` replicas.
     fn of(cluster: &Cluster<'_>, nodes: &[Site<'_>], limit: usize) -> Self {
-        let Site { zone, kind, media, .. } = nodes[0];
+        let Site { zone, pool, .. } = nodes[0];
         let up = Vec::from_iter(nodes.iter().filter(|it| it.liveness().is_active()));
         let mut by_machine: BTreeMap<&str, u64> = BTreeMap::new();
         for node in &up {
@@ -81,21 +79,14 @@ impl Verdict {
         let has_spare =
             BTreeSet::from_iter(others.iter().map(|it| machine(it.addr))).len() >= REPLICAS;
         let is_planned = limit > 0 && has_spare && lacks_bytes == 0;
-        let demand = Demand {
-            kind,
-            replicas: REPLICAS,
-            media,
-            cross_zone: false,
-            zone_name: zone.to_owned(),
-            domain: None,
-        };
+        let policy =
+            Policy { pool, replicas: REPLICAS, cross_zone: false, zone_name: zone, domain: None };
         Self {
             zone: zone.to_owned(),
-            kind,
-            media,
+            pool,
             up: up.len(),
             full: up.iter().filter(|it| is_full(cluster, it)).count(),
-            can_create: choose(cluster, &mut Selectors::default(), &demand, &mut || 0).is_ok(),
+            can_create: choose(cluster, &mut Selectors::default(), &policy, &mut || 0).is_ok(),
             largest: largest.to_owned(),
             lacks_bytes,
             stranded: if is_planned { stranded(cluster, &lost, &others, limit) } else { 0 },
@@ -125,7 +116,6 @@ pub fn is_full(cluster: &Cluster<'_>, node: &Site<'_>) -> bool {
         Facts::Meta(_, report, _) => {
             report.total > 0 && !crate::placement::usable::has_memory(report, cluster.rules)
         }
-        Facts::Imagined => false,
     }
 }
 

@@ -1,7 +1,7 @@
 //! Nodes, node sets and zones as selection sees them: records, reports and liveness put together.
 
 use super::distinct;
-use super::node_selector::{Fit, Node};
+use super::node_selector::{Node, Usable};
 use super::node_set_selector::Set;
 use crate::cluster::Cluster;
 use crate::cluster::liveness::Liveness;
@@ -76,9 +76,9 @@ impl<'a> Census<'a> {
         let is_barred = (liveness == Liveness::Unknown && !self.presume)
             || self.barred.iter().any(|it| it == addr);
         let fit = match replica.on(self.cluster, site).verdict(self.overrides) {
-            Force::Waived if !is_barred => Fit::Yes,
-            Force::LastResort if !is_barred => Fit::Presumed,
-            _ => Fit::No,
+            Force::Waived if !is_barred => Usable::Yes,
+            Force::LastResort if !is_barred => Usable::Presumed,
+            _ => Usable::No,
         };
         let (total, used, available, to_be_offline) = match site.facts {
             Facts::Data(node, it, _) => (it.total, it.used, it.available, node.to_be_offline),
@@ -88,7 +88,6 @@ impl<'a> Census<'a> {
                 it.available(),
                 replica.on(self.cluster, site).force_of(&DRAINING) > Force::Waived,
             ),
-            Facts::Imagined => Default::default(),
         };
         let node = Node { id, addr, total, used, available, fit, excluded: false };
         Counted { node, to_be_offline, liveness }
@@ -117,7 +116,7 @@ impl<'a> Census<'a> {
     pub fn zone_can_write(&self, zone: &str, n: usize) -> bool {
         let sets = self.cluster.state.node_sets_of_zone(zone);
         let nodes = sets.flat_map(|set| self.set_nodes(set.id));
-        nodes.filter(|n| n.node.fit > Fit::No).take(n).count() == n
+        nodes.filter(|n| n.node.fit > Usable::No).take(n).count() == n
     }
 
     /// Bytes left in the zone; a node that is not alive counts as full.
@@ -129,14 +128,14 @@ impl<'a> Census<'a> {
     }
 
     /// The node set as its zone's selector sees it, for `n` hosts.
-    pub fn set(&self, id: NodeSetId, n: usize, excluded: bool) -> Set {
+    pub fn set(&self, id: NodeSetId, n: usize) -> Set {
         let nodes = self.set_nodes(id);
-        let fit = nodes.iter().filter(|c| c.node.fit > Fit::No);
+        let fit = nodes.iter().filter(|c| c.node.fit > Usable::No);
         let places = match self.racks {
             RackLevel::Strong => distinct(fit.map(|c| self.rack(c.node.addr))),
             _ => fit.count(),
         };
-        let usable = !excluded && places >= n;
+        let usable = places >= n;
         let total = sum(nodes.iter().map(|c| c.node.total));
         let available = sum(nodes.iter().filter(|c| !c.to_be_offline).map(|c| c.node.available));
         Set { id, total, available, usable }

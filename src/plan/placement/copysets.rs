@@ -75,7 +75,7 @@ fn copysets(count: usize, first: usize, n: usize) -> Vec<Vec<usize>> {
 #[cfg(test)]
 mod tests {
     use crate::ids::NodeId;
-    use crate::placement::node_selector::{Fit, Node, NodeMemory, NodeSelector, select};
+    use crate::placement::node_selector::{Node, NodeMemory, NodeSelector, Usable, select};
     use std::collections::BTreeSet;
 
     const TIB: u64 = 1 << 40;
@@ -93,7 +93,7 @@ mod tests {
                     total: 32 * TIB,
                     used: 32 * TIB - free,
                     available: *free,
-                    fit: Fit::Yes,
+                    fit: Usable::Yes,
                     excluded: false,
                 };
                 let nodes = Vec::from_iter((zone * 100..).zip(free).map(node));

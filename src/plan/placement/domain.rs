@@ -3,7 +3,7 @@
 //! [`group_to_build`] returns.
 
 use super::census::Census;
-use super::node_selector::{Fit, Random};
+use super::node_selector::{Random, Usable};
 use super::selectors::Selectors;
 use super::zones::{self, excluded_zones};
 use crate::cluster::Cluster;
@@ -60,14 +60,6 @@ pub fn exists(cluster: &Cluster<'_>, domain: u64) -> bool {
         .as_ref()
         .is_some_and(|d| d.domain_zone_name_2_id_map.values().any(|id| *id == domain));
     domain == 0 || zones || groups(cluster, domain).next().is_some()
-}
-
-pub(super) fn share_a_group(cluster: &Cluster<'_>, sets: [NodeSetId; 2]) -> bool {
-    cluster
-        .state
-        .node_set_groups
-        .values()
-        .any(|group| sets.iter().all(|it| group.node_sets_ids.contains(it)))
 }
 
 /// The groups of a domain, by id.
@@ -188,12 +180,12 @@ fn status_of(census: &Census<'_>, group: &NodeSetGroup) -> GroupStatus {
         let total = sum(nodes.iter().map(|n| n.node.total));
         let used = sum(nodes
             .iter()
-            .map(|n| if n.node.fit == Fit::No { n.node.total } else { n.node.used }));
-        nodes.iter().any(|n| n.node.fit == Fit::Presumed)
+            .map(|n| if n.node.fit == Usable::No { n.node.total } else { n.node.used }));
+        nodes.iter().any(|n| n.node.fit == Usable::Presumed)
             || (total > 0 && (used as f64 / total as f64) < ratio)
     };
     let meta_works = |set: &NodeSetId| {
-        of(PartitionKind::Meta).set_nodes(*set).iter().any(|n| n.node.fit > Fit::No)
+        of(PartitionKind::Meta).set_nodes(*set).iter().any(|n| n.node.fit > Usable::No)
     };
     let no_data = group.node_sets_ids.iter().any(|set| !data_works(set));
     let no_meta = group.node_sets_ids.iter().filter(|set| !meta_works(set)).count() >= 2;
@@ -333,7 +325,7 @@ pub fn upkeep(cluster: &Cluster<'_>) -> Upkeep {
             let total = sum(nodes.iter().map(|n| n.node.total));
             let counts = |n: &super::census::Counted<'_>| match kind {
                 PartitionKind::Data => n.liveness != crate::cluster::liveness::Liveness::Inactive,
-                PartitionKind::Meta => n.node.fit > Fit::No,
+                PartitionKind::Meta => n.node.fit > Usable::No,
             };
             let used =
                 sum(nodes.iter().map(|n| if counts(n) { n.node.used } else { n.node.total }));

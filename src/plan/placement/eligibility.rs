@@ -1,7 +1,7 @@
 //! Whether a node or disk may take a replica, and why not.
 //!
-//! Creation, drains, migrations, meta plans, the autopilot, their previews and `why` all apply these rules, and
-//! differ only in how they search and rank. To add a rule, write a [`Rule`] and list it in [`OF_NODES`] or
+//! The creation of partitions, the search for the target of a move, previews and `why` all apply these rules.
+//! To add a rule, write a [`Rule`] and list it in [`OF_NODES`] or
 //! [`OF_REPLICAS`].
 
 mod case;
@@ -18,11 +18,11 @@ use crate::cluster::liveness::Liveness;
 use crate::cluster::maintenance::is_in_maintenance;
 use crate::cluster::reports::DataNodeReport;
 use crate::limits::{DATA_NODE_RESERVED, GIB};
-use crate::model::{DataNode, Duty, MediaType, PartitionKey, PartitionKind, PartitionStatus};
+use crate::model::{DataNode, Duty, PartitionKey, PartitionKind, PartitionStatus, Pool};
 use crate::moves::drain;
 use crate::mutants::mutant;
 use crate::placement::racks::RackLevel;
-use crate::placement::{ZoneMap, domain, same_machine, usable};
+use crate::placement::{Policy, ZoneMap, same_machine, usable};
 use crate::recovery::strays::strays_on;
 use crate::recovery::unrecorded::may_have_other_id;
 use crate::wire::reply::{ApiError, quoted};
@@ -46,7 +46,7 @@ pub static OF_NODES: &[&Rule] = &[
 /// Rules that also look at the replica: its volume, or the nodes of the other replicas.
 pub static OF_REPLICAS: &[&Rule] = &[
     &HOST,
-    &MEDIUM,
+    &POOL,
     &ROOM,
     &LEFTOVER,
     &STRAY,
@@ -98,7 +98,6 @@ static READ_ONLY: Rule = Rule {
     is_broken: |case| match case.node.facts {
         Facts::Data(node, ..) => node.rd_only,
         Facts::Meta(node, ..) => node.rd_only,
-        Facts::Imagined => false,
     },
     force: unless_named,
     text: |_| ApiError::internal("it is set read-only"),
@@ -106,9 +105,7 @@ static READ_ONLY: Rule = Rule {
 
 static FULL: Rule = Rule {
     is_broken: |case| match case.node.facts {
-        Facts::Data(.., Liveness::Unknown)
-        | Facts::Meta(.., Liveness::Unknown)
-        | Facts::Imagined => false,
+        Facts::Data(.., Liveness::Unknown) | Facts::Meta(.., Liveness::Unknown) => false,
         Facts::Data(_, report, _) => !usable::has_space(report, DATA_NODE_RESERVED),
         Facts::Meta(_, report, _) => !usable::has_memory(report, case.cluster.rules),
     },
@@ -140,7 +137,6 @@ pub(crate) static DRAINING: Rule = Rule {
         Facts::Meta(node, report, _) => {
             report.to_be_offline || drain::meta::is_active(case.cluster.state, &node.addr)
         }
-        Facts::Imagined => false,
     },
     // A meta node's drain would be abandoned. `recover` may have to refill a data node that is being drained.
     force: |case| if case.node.kind == PartitionKind::Meta { Binding } else { unless_named(case) },
@@ -151,7 +147,6 @@ static PARTITION_LIMIT: Rule = Rule {
     is_broken: |case| match case.node.facts {
         Facts::Data(node, report, _) => !usable::data_count_ok(node, report, case.cluster.rules),
         Facts::Meta(_, report, _) => !usable::meta_count_ok(report, case.cluster.rules),
-        Facts::Imagined => false,
     },
     force: unless_named,
     text: |case| {
@@ -166,7 +161,6 @@ static OTHER_ID: Rule = Rule {
         let is_known_otherwise = match node.facts {
             Facts::Data(_, report, _) => usable::has_other_id(&report.strays, node.id, node.addr),
             Facts::Meta(_, report, _) => usable::has_other_id(&report.strays, node.id, node.addr),
-            Facts::Imagined => false,
         };
         is_known_otherwise || may_have_other_id(cluster, node.kind, node.id, node.addr)
     },
@@ -253,21 +247,24 @@ fn release_fits(case: &Case<'_>) -> Result<(), ApiError> {
     may_join(case.cluster, (case.node.kind, case.node.addr), hosts)
 }
 
-pub(crate) static HOST: Rule = Rule {
-    is_broken: |case| case.replica.staying.iter().any(|it| it.addr == case.node.addr),
+static HOST: Rule = Rule {
+    is_broken: |&Case { node, replica, .. }| {
+        let source = replica.from.iter().filter(|_| replica.avoids_source);
+        replica.staying.iter().chain(source).any(|it| it.addr == node.addr)
+    },
     force: always,
     text: |case| ApiError::internal(format!("{} already has a replica", case.node.addr)),
 };
 
-pub(crate) static MEDIUM: Rule = Rule {
+pub(crate) static POOL: Rule = Rule {
     is_broken: |&Case { node, replica, .. }| {
         node.kind == PartitionKind::Data
-            && node.media != replica.media
-            && (replica.chooser, replica.media) != (Chooser::Creation, MediaType::UNSPECIFIED)
+            && node.pool != replica.pool
+            && (replica.chooser, replica.pool) != (Chooser::Creation, Pool::default())
     },
     force: always,
     text: |case| {
-        let (theirs, ours) = (case.node.media.text(), case.replica.media.text());
+        let (theirs, ours) = (case.node.pool.media().text(), case.replica.pool.media().text());
         ApiError::internal(format!(
             "target datanode mediaType({theirs}) not match datapartition mediaType({ours})"
         ))
@@ -286,6 +283,9 @@ fn lack_of_room(case: &Case<'_>) -> Option<ApiError> {
             incoming.full_disks(case.cluster, case.node.addr, bytes).err()
         }
         Room::Meta(sizes, mp) => sizes.check_room(case.cluster, mp, case.node.addr).err(),
+        Room::Planned(has_room) => {
+            (!has_room(case.node)).then(|| ApiError::internal("the plan has no room on it"))
+        }
     }
 }
 
@@ -387,17 +387,8 @@ static AVOIDABLE_MACHINE: Rule = Rule {
     },
 };
 
-/// A fault domain has chosen the node set of each replica.
-pub(crate) static NODE_SET: Rule = Rule {
-    is_broken: |&Case { cluster, node, replica }| {
-        let home = replica
-            .from
-            .as_ref()
-            .or(replica.staying.first())
-            .filter(|_| replica.partition.is_some());
-        home.is_some_and(|it| it.set != node.set)
-            && replica.volume.is_some_and(|it| domain::is_used_by(cluster, it))
-    },
+static NODE_SET: Rule = Rule {
+    is_broken: |case| case.replica.required_set(case.cluster).is_some_and(|it| it != case.node.set),
     force: unless_named,
     text: |case| {
         ApiError::internal(format!("{} is outside the replica's node set", case.node.addr))
@@ -409,15 +400,14 @@ pub(crate) static ZONE: Rule = Rule {
     is_broken: |&Case { cluster, node, replica }| {
         let is_judged = matches!(replica.chooser, Chooser::Drain | Chooser::Duty(_))
             && replica.from.is_none_or(|it| it.zone != node.zone)
+            && replica.set.is_none()
             && !mutant!("a drain ignores zones");
         let Some(volume) = replica.volume.filter(|_| is_judged) else { return false };
+        let policy = Policy::of(cluster, volume, replica.pool);
         let of = |map: &ZoneMap<'_>| {
-            let (rule, staying) =
-                (map.rule(cluster, volume, (node.kind, replica.media)), replica.staying.iter());
-            let violations = |last: Option<&Site<'_>>| {
-                rule.violations(staying.clone().map(|it| it.zone).chain(last.map(|it| it.zone)))
-            };
-            violations(Some(node)) > violations(replica.from.as_ref())
+            let before = policy.fit(cluster, map, replica.staying.iter().chain(&replica.from));
+            let after = policy.fit(cluster, map, replica.staying.iter().chain([node]));
+            after.zones > before.zones
         };
         replica.zones.map_or_else(|| of(&ZoneMap::of(cluster)), of)
     },

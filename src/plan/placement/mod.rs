@@ -1,7 +1,8 @@
-//! Chooses the hosts of a partition.
+//! Which nodes may take a replica, and the hosts of a new partition.
 //!
-//! [`choose`] finds the hosts of a new partition, [`data_target`] and [`meta_target`] the new host
-//! of a replica. [`Selectors`] and random numbers are arguments. Hosts always differ.
+//! A volume's [`Policy`] says what it asks of hosts, and [`eligibility`] judges one node. [`choose`] finds the hosts of a
+//! new partition as v3.5.3 does, with [`Selectors`] and random numbers as arguments. The targets of moves come
+//! from the autopilot's search.
 //!
 //! A new leader first tries the nodes that have reported to it. If they do not suffice, it trusts
 //! the records of the others, so volumes can be created right after a change of leader.
@@ -13,15 +14,15 @@ pub mod domain;
 pub mod eligibility;
 pub mod leaders;
 pub mod margin;
-mod migration;
 mod node_selector;
 pub mod node_set;
 mod node_set_selector;
+mod policy;
 pub mod racks;
+mod refusal;
 mod selectors;
 pub mod usable;
 pub mod zone_check;
-mod zone_rule;
 mod zones;
 
 #[cfg(test)]
@@ -29,14 +30,12 @@ mod tests;
 
 pub use crate::wire::peer::machine;
 pub use census::zone_media;
-pub use migration::{Move, NO_SPARE_NODE, data_target, meta_target};
-pub(crate) use migration::{data_target_for, meta_target_for};
-pub use node_selector::{Fit, Node, NodeMemory, NodeSelector, Random, select};
+pub use node_selector::{Node, NodeMemory, NodeSelector, Random, Usable, select};
 pub use node_set_selector::NodeSetSelector;
+pub use policy::{Fit, Policy, ZoneMap};
+pub(crate) use policy::{distinct, shared_machines};
+pub(crate) use refusal::no_target;
 pub use selectors::Selectors;
-pub(crate) use zone_rule::distinct;
-pub use zone_rule::{ZoneMap, ZoneRule};
-pub use zones::Avoid;
 pub(crate) use zones::{excluded_zones, names, zone_exists};
 
 use crate::cluster::Cluster;
@@ -48,44 +47,6 @@ use crate::wire::reply::ApiError;
 use census::Census;
 use std::collections::BTreeSet;
 use zones::Wanted;
-
-/// What hosts are wanted for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Demand {
-    pub kind: PartitionKind,
-    pub replicas: usize,
-    /// Disks of the hosts' zones; unspecified: any.
-    pub media: MediaType,
-    pub cross_zone: bool,
-    /// Zones to use, separated by commas; empty: any.
-    pub zone_name: String,
-    /// The fault domain whose node set groups are used; `None`: zones.
-    pub domain: Option<u64>,
-}
-
-impl Demand {
-    /// For a data partition of a volume. If `domain` is set, the caller commits `domain_on`.
-    pub fn data(cluster: &Cluster<'_>, volume: &Volume, media: MediaType) -> Self {
-        let replicas = usize::from(volume.dp_replica_num);
-        Self { kind: PartitionKind::Data, replicas, media, ..Self::of(cluster, volume) }
-    }
-
-    /// For a meta partition of a volume: media types do not matter.
-    pub fn meta(cluster: &Cluster<'_>, volume: &Volume) -> Self {
-        Self::of(cluster, volume)
-    }
-
-    fn of(cluster: &Cluster<'_>, volume: &Volume) -> Self {
-        Self {
-            kind: PartitionKind::Meta,
-            replicas: usize::from(volume.replica_num),
-            media: MediaType::UNSPECIFIED,
-            cross_zone: volume.cross_zone,
-            zone_name: volume.zone_name.clone(),
-            domain: domain::is_used_by(cluster, volume).then_some(volume.domain_id),
-        }
-    }
-}
 
 /// The hosts of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,10 +74,10 @@ impl Chosen {
 pub fn choose(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,
-    demand: &Demand,
+    policy: &Policy<'_>,
     random: &mut Random<'_>,
 ) -> Result<Chosen, ApiError> {
-    choose_for(cluster, selectors, (demand, None), random)
+    choose_for(cluster, selectors, (policy, None), random)
 }
 
 /// The same, with the volume that rules may depend on.
@@ -126,11 +87,11 @@ pub fn choose(
 pub fn choose_for(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,
-    (demand, volume): (&Demand, Option<&Volume>),
+    (policy, volume): (&Policy<'_>, Option<&Volume>),
     random: &mut Random<'_>,
 ) -> Result<Chosen, ApiError> {
-    let replica = NewReplica { volume, media: demand.media, ..NewReplica::default() };
-    let mut choose = |replica| choose_hosts(cluster, selectors, (demand, &replica), random);
+    let replica = NewReplica { volume, pool: policy.pool, ..NewReplica::default() };
+    let mut choose = |replica| choose_hosts(cluster, selectors, (policy, &replica), random);
     let sharing = replica.sharing(cluster);
     choose(replica).or_else(|why| sharing.map_or(Err(why), choose))
 }
@@ -138,13 +99,13 @@ pub fn choose_for(
 fn choose_hosts(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,
-    (demand, replica): (&Demand, &NewReplica<'_>),
+    (policy, replica): (&Policy<'_>, &NewReplica<'_>),
     random: &mut Random<'_>,
 ) -> Result<Chosen, ApiError> {
     let all = Census {
         racks: RackLevel::of(cluster.state),
         replica: Some(replica),
-        ..Census::new(cluster, demand.kind)
+        ..Census::new(cluster, policy.pool.kind())
     };
     // Selectors pick several hosts at once. One that may not stand beside the others is ruled out, and they pick again.
     let (mut barred, mut refusal) = (Vec::new(), None);
@@ -152,10 +113,10 @@ fn choose_hosts(
         let found = presuming_if_needed(
             &Census { barred: &barred, ..all },
             selectors,
-            |census, selectors| search(census, selectors, demand, random),
+            |census, selectors| search(census, selectors, policy, random),
         );
         let peers = found
-            .map_err(|why| refusal.take().unwrap_or_else(|| why.more(shortage(&all, demand))))?;
+            .map_err(|why| refusal.take().unwrap_or_else(|| why.more(shortage(&all, policy))))?;
         let Some((host, why)) = misfit(&all, &peers) else { return Ok(Chosen::new(peers, random)) };
         barred.push(host);
         refusal.get_or_insert(why);
@@ -165,18 +126,17 @@ fn choose_hosts(
 fn search(
     census: &Census<'_>,
     selectors: &mut Selectors,
-    demand: &Demand,
+    policy: &Policy<'_>,
     random: &mut Random<'_>,
 ) -> Result<Vec<Peer>, ApiError> {
-    if let Some(id) = demand.domain {
-        return domain::choose(census, selectors, id, demand.replicas, random);
+    if let Some(id) = policy.domain {
+        return domain::choose(census, selectors, id, policy.replicas, random);
     }
     let wanted = Wanted {
-        replicas: demand.replicas,
-        zones: zones::zone_number(census, demand),
-        zone_name: &demand.zone_name,
-        media: demand.media,
-        avoid: Avoid::default(),
+        replicas: policy.replicas,
+        zones: zones::zone_number(census, policy),
+        zone_name: policy.zone_name,
+        media: policy.pool.media(),
     };
     zones::choose(census, selectors, &wanted, random)
 }
@@ -194,16 +154,17 @@ fn misfit(census: &Census<'_>, peers: &[Peer]) -> Option<(String, ApiError)> {
 }
 
 /// How many nodes could take a replica, for the text of a refusal.
-fn shortage(census: &Census<'_>, demand: &Demand) -> String {
+fn shortage(census: &Census<'_>, policy: &Policy<'_>) -> String {
     let cluster = census.cluster;
     let named: Vec<&str> =
-        if demand.domain.is_some() { Vec::new() } else { names(&demand.zone_name).collect() };
+        if policy.domain.is_some() { Vec::new() } else { names(policy.zone_name).collect() };
     if named.iter().any(|zone| !zone_exists(cluster, zone)) {
         return String::new();
     }
 
     let wanted = |zone: &&str| {
-        (named.is_empty() || named.contains(zone)) && census.zone_has_media(zone, demand.media)
+        (named.is_empty() || named.contains(zone))
+            && census.zone_has_media(zone, policy.pool.media())
     };
     let nodes: Vec<_> = cluster
         .state
@@ -211,14 +172,14 @@ fn shortage(census: &Census<'_>, demand: &Demand) -> String {
         .filter(wanted)
         .flat_map(|zone| census.zone_nodes(zone))
         .collect();
-    let fit = nodes.iter().filter(|counted| counted.node.fit > Fit::No).count();
-    let kind = match (demand.kind, demand.media) {
+    let fit = nodes.iter().filter(|counted| counted.node.fit > Usable::No).count();
+    let kind = match (policy.pool.kind(), policy.pool.media()) {
         (PartitionKind::Meta, _) => "meta nodes".to_owned(),
         (PartitionKind::Data, MediaType::UNSPECIFIED) => "data nodes".to_owned(),
         (PartitionKind::Data, media) => format!("data nodes with {} disks", media.text()),
     };
-    let together = match demand.cross_zone {
-        _ if fit < demand.replicas => "",
+    let together = match policy.cross_zone {
+        _ if fit < policy.replicas => "",
         true => " in zones that have enough of them",
         false => " in the same node set",
     };
@@ -230,7 +191,7 @@ fn shortage(census: &Census<'_>, demand: &Demand) -> String {
     format!(
         "{fit} of {} {kind} can take a replica, and {} are needed{together}{apart}",
         nodes.len(),
-        demand.replicas
+        policy.replicas
     )
 }
 

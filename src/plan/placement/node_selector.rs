@@ -61,14 +61,14 @@ pub struct Node<'a> {
     pub used: u64,
     pub available: u64,
     /// Whether it can take a partition.
-    pub fit: Fit,
+    pub fit: Usable,
     /// It is among the hosts to avoid.
     pub excluded: bool,
 }
 
 /// Whether a node can take a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fit {
+pub enum Usable {
     /// Down, full, read-only or at its limit of partitions.
     No,
     /// Not heard yet by a new leader: taken only when the others do not suffice.
@@ -103,10 +103,10 @@ pub fn select(
     if n == 0 {
         return Ok(Vec::new());
     }
-    let of = |fit: Fit| -> Vec<Node<'_>> {
+    let of = |fit: Usable| -> Vec<Node<'_>> {
         nodes.iter().filter(|node| !node.excluded && node.fit == fit).copied().collect()
     };
-    let (known, presumed) = (of(Fit::Yes), of(Fit::Presumed));
+    let (known, presumed) = (of(Usable::Yes), of(Usable::Presumed));
     if known.len() + presumed.len() < n {
         return Err(refusal(selector, n, known.len()));
     }
@@ -119,7 +119,7 @@ pub fn select(
     Ok(chosen)
 }
 
-fn refusal(selector: NodeSelector, n: usize, found: usize) -> ApiError {
+pub(super) fn refusal(selector: NodeSelector, n: usize, found: usize) -> ApiError {
     ApiError::internal(match selector {
         NodeSelector::CarryWeight => {
             format!(

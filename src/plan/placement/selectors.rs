@@ -36,7 +36,7 @@ impl Selectors {
         self.chosen.remove(&(kind, addr.to_owned()));
     }
 
-    pub(crate) fn count(&mut self, kind: PartitionKind, addr: &str) {
+    pub fn count(&mut self, kind: PartitionKind, addr: &str) {
         *self.chosen.entry((kind, addr.to_owned())).or_default() += 1;
     }
 }

@@ -6,7 +6,8 @@ use super::node_set_selector::{self, Set, SetMemory};
 use super::*;
 use crate::ids::{NodeId, NodeSetId};
 use crate::limits::GIB;
-use crate::model::{DataNode, GroupStatus, NodeSet, NodeSetGroup, StorageClass, Zone, ZoneDomain};
+use crate::model::Pool;
+use crate::model::{DataNode, GroupStatus, NodeSet, NodeSetGroup, Zone, ZoneDomain};
 use crate::wire::reply::{code, errors};
 use crate::world::*;
 use proptest::prelude::*;
@@ -28,7 +29,7 @@ fn node(id: u64, addr: &str, total: u64, used: u64) -> Node<'_> {
         total: total * GIB,
         used: used * GIB,
         available: (total - used) * GIB,
-        fit: Fit::Yes,
+        fit: Usable::Yes,
         excluded: false,
     }
 }
@@ -95,7 +96,7 @@ fn round_robin_goes_round_by_id_from_where_it_stopped() {
 #[test]
 fn round_robin_skips_what_is_unfit_or_excluded_within_one_cycle() {
     let mut nodes = [1, 2, 3, 4].map(|id| node(id, "10.0.0.1:1", 100, 0));
-    nodes[0].fit = Fit::No;
+    nodes[0].fit = Usable::No;
     nodes[2].excluded = true;
     let mut memory = NodeMemory::default();
     assert_eq!(picked(NodeSelector::RoundRobin, &nodes, 2, &mut memory), Ok(vec![2, 4]));
@@ -182,7 +183,7 @@ fn nodes_known_to_be_good_go_before_presumed_ones() {
         let mut nodes: Vec<Node<'_>> =
             addrs.iter().enumerate().map(|(i, a)| node(i as u64, a, 100, 0)).collect();
         for node in &mut nodes[..4] {
-            (node.fit, node.total, node.used, node.available) = (Fit::Presumed, 0, 0, 0);
+            (node.fit, node.total, node.used, node.available) = (Usable::Presumed, 0, 0, 0);
         }
         let chosen = picked(selector, &nodes, 3, &mut NodeMemory::default()).unwrap();
         assert_eq!(
@@ -208,13 +209,13 @@ proptest! {
         let addrs: Vec<String> = specs.iter().map(|spec| format!("10.0.0.{}:1", spec.5)).collect();
         let nodes: Vec<Node<'_>> = specs.iter().zip(&addrs).enumerate().map(|(i, ((total, used, available, fit, excluded, _), addr))| Node {
             id: NodeId(i as u64), addr, total: *total, used: *used, available: *available,
-            fit: [Fit::No, Fit::Presumed, Fit::Yes][usize::from(*fit)], excluded: *excluded,
+            fit: [Usable::No, Usable::Presumed, Usable::Yes][usize::from(*fit)], excluded: *excluded,
         }).collect();
         for selector in ALL {
             let mut memory = NodeMemory::default();
             let mut random = random(seed);
             for _ in 0..rounds {
-                let fits = |n: &&Node<'_>| n.fit > Fit::No && !n.excluded;
+                let fits = |n: &&Node<'_>| n.fit > Usable::No && !n.excluded;
                 let fit: BTreeSet<NodeId> = nodes.iter().filter(fits).map(|n| n.id).collect();
                 match node_selector::select(selector, &nodes, n, &mut memory, &mut random) {
                     Ok(chosen) => {
@@ -296,27 +297,24 @@ fn sets_carry_weight() {
 
 // ---- zones
 
-fn demand(cross_zone: bool, zone_name: &str, replicas: usize) -> Demand {
-    Demand {
-        kind: PartitionKind::Data,
-        replicas,
-        media: MediaType::SSD,
-        cross_zone,
-        zone_name: zone_name.into(),
-        domain: None,
-    }
+fn demand(cross_zone: bool, zone_name: &str, replicas: usize) -> Policy<'_> {
+    Policy { pool: Pool::Data(MediaType::SSD), replicas, cross_zone, zone_name, domain: None }
 }
 
-fn meta_demand(zone_name: &str, replicas: usize) -> Demand {
-    Demand { kind: PartitionKind::Meta, ..demand(false, zone_name, replicas) }
+fn meta_demand(zone_name: &str, replicas: usize) -> Policy<'_> {
+    Policy { pool: Pool::Meta, ..demand(false, zone_name, replicas) }
 }
 
-fn chosen(world: &World, selectors: &mut Selectors, demand: &Demand) -> Result<Chosen, ApiError> {
+fn chosen(
+    world: &World,
+    selectors: &mut Selectors,
+    demand: &Policy<'_>,
+) -> Result<Chosen, ApiError> {
     choose(&world.view(), selectors, demand, &mut random(5))
 }
 
 /// The choice of selectors that remember nothing.
-fn first_choice(world: &World, demand: &Demand) -> Result<Chosen, ApiError> {
+fn first_choice(world: &World, demand: &Policy<'_>) -> Result<Chosen, ApiError> {
     chosen(world, &mut Selectors::default(), demand)
 }
 
@@ -377,18 +375,18 @@ fn a_refusal_counts_the_nodes_that_could_take_a_replica() {
     world.hear_all();
     world.edit_data_node(&data_addr(1, 1), |node| node.rd_only = true);
     world.edit_data_node(&data_addr(1, 2), |node| node.to_be_offline = true);
-    let more = |demand: &Demand| {
+    let more = |demand: &Policy<'_>| {
         let refused = first_choice(&world, demand).unwrap_err();
         refused.text().split_once("; ").map(|(_, more)| more.to_owned())
     };
-    let ssd = Demand { media: MediaType::SSD, ..demand(false, "default", 3) };
+    let ssd = Policy { pool: Pool::Data(MediaType::SSD), ..demand(false, "default", 3) };
     assert_eq!(
         more(&ssd),
         Some("1 of 3 data nodes with SSD disks can take a replica, and 3 are needed".into())
     );
     let meta = meta_demand("default", 4);
     assert_eq!(more(&meta), Some("3 of 3 meta nodes can take a replica, and 4 are needed".into()));
-    let hdd = Demand { media: MediaType::HDD, ..ssd };
+    let hdd = Policy { pool: Pool::Data(MediaType::HDD), ..ssd };
     assert_eq!(
         more(&hdd),
         Some("0 of 0 data nodes with HDD disks can take a replica, and 3 are needed".into())
@@ -401,7 +399,7 @@ fn a_zone_with_other_disks_or_an_unknown_zone_is_refused() {
     let mut world = World::one_zone(3);
     world.zone("empty", MediaType::SSD, 2, 0, 0);
     let selectors = &mut Selectors::default();
-    let hdd = Demand { media: MediaType::HDD, ..demand(false, "default", 3) };
+    let hdd = Policy { pool: Pool::Data(MediaType::HDD), ..demand(false, "default", 3) };
     assert_eq!(chosen(&world, selectors, &hdd), Err(errors::NO_ZONE_TO_CREATE_DATA_PARTITION));
     assert_eq!(
         chosen(&world, selectors, &demand(false, "empty", 3)),
@@ -517,7 +515,19 @@ fn a_new_leader_places_on_nodes_that_it_has_not_heard() {
     let mut selectors = Selectors::default();
     for kind in [PartitionKind::Data, PartitionKind::Meta] {
         assert!(
-            chosen(&world, &mut selectors, &Demand { kind, ..demand(false, "default", 3) }).is_ok()
+            chosen(
+                &world,
+                &mut selectors,
+                &Policy {
+                    pool: if kind == PartitionKind::Meta {
+                        Pool::Meta
+                    } else {
+                        Pool::Data(MediaType::SSD)
+                    },
+                    ..demand(false, "default", 3)
+                }
+            )
+            .is_ok()
         );
     }
     world.hear_replicas(&data_addr(1, 4), &[]);
@@ -570,11 +580,7 @@ fn a_replica_moves_within_its_set_then_its_zone_then_to_a_zone_without_replicas(
     let partition = world.data_partition(&volume, 7);
     world.hear_data_partitions(&[&partition]);
     let from = partition.hosts[0].clone();
-    let target = |world: &World, to_set: Option<u64>| {
-        let step = Move { from: &from, to_set: to_set.map(NodeSetId), avoid: &[] };
-        let selectors = &mut Selectors::default();
-        data_target(&world.view(), selectors, &partition, Some(&volume), step, &mut random(1))
-    };
+    let target = |world: &World, set: Option<u64>| world.target_of(&partition, &from, set);
     assert_eq!(target(&world, None), Ok(data_addr(1, 4)));
     assert_eq!(target(&world, Some(2)), Ok(data_addr(2, 1)));
     world.hear_data(&data_addr(1, 4), data_heartbeat(1000, 995, &[]));
@@ -591,15 +597,27 @@ fn a_replica_moves_within_its_set_then_its_zone_then_to_a_zone_without_replicas(
 
 #[test]
 fn the_source_is_no_target_after_it_left_the_hosts() {
-    let (world, _, mut partition) = World::with_data_partition(4);
+    let (mut world, _, mut partition) = World::with_data_partition(4);
     let from = partition.hosts[0].clone();
     partition.hosts.retain(|host| *host != from);
-    for _ in 0..4 {
-        let step = Move { from: &from, to_set: None, avoid: &[] };
-        let selectors = &mut Selectors::default();
-        let found = data_target(&world.view(), selectors, &partition, None, step, &mut random(1));
-        assert_eq!(found, Ok(data_addr(1, 4)));
-    }
+    world.put(partition.clone());
+    assert_eq!(world.target_of(&partition, &from, None), Ok(data_addr(1, 4)));
+    world.edit_data_node(&data_addr(1, 4), |it| it.rd_only = true);
+    assert!(world.target_of(&partition, &from, None).is_err());
+}
+
+#[test]
+fn a_refused_move_names_the_place_that_lacks_a_node() {
+    let (mut world, volume, partition) = World::with_data_partition(3);
+    let refusal =
+        |world: &World, set| world.target_of(&partition, &partition.hosts[0], set).unwrap_err().msg;
+    assert!(refusal(&world, None).starts_with("zone[default] alloc node set,replicaNum[1]"));
+    assert!(refusal(&world, Some(1)).contains("no enough writable hosts"));
+    world.zone("far", MediaType::SSD, 2, 1, 1);
+    world.put(Volume { zone_name: "default".into(), ..volume });
+    world.hear_all();
+    world.hear_data_partitions(&[&partition]);
+    assert!(refusal(&world, None).ends_with("have no spare node"));
 }
 
 #[test]
@@ -607,10 +625,19 @@ fn a_meta_replica_moves_too() {
     let mut world = World::one_zone(4);
     let volume = world.volume(1);
     let partition = world.meta_partition(&volume, 3, 0, 100);
-    let step = Move { from: &partition.hosts[1], to_set: None, avoid: &[] };
     let target = |world: &World| {
-        let selectors = &mut Selectors::default();
-        meta_target(&world.view(), selectors, &partition, Some(&volume), step, &mut random(1))
+        let cluster = world.view();
+        let replica = NewReplica::meta(
+            &cluster,
+            eligibility::Chooser::Drain,
+            &partition,
+            &partition.hosts[1],
+        );
+        crate::autopilot::Targets::new(&cluster).for_request(
+            (PartitionKind::Meta, partition.partition_id),
+            replica,
+            &[],
+        )
     };
     assert_eq!(target(&world), Ok(meta_addr(1, 4)));
     world.hear_meta(&meta_addr(1, 4), meta_heartbeat(64, 64, &[]));
@@ -690,7 +717,7 @@ fn excluded_zones_build_no_groups_and_hold_normal_volumes() {
     assert!(!sets.contains(&NodeSetId(4)));
     let mut volume = world.volume(1);
     volume.zone_name = "old".into();
-    let wanted = Demand::data(&world.view(), &volume, MediaType::SSD);
+    let wanted = Policy::of(&world.view(), &volume, Pool::Data(MediaType::SSD));
     assert_eq!(wanted.domain, None);
     assert_eq!(zones_of(&first_choice(&world, &wanted).unwrap()), ["4", "4", "4"]);
 }
@@ -698,20 +725,20 @@ fn excluded_zones_build_no_groups_and_hold_normal_volumes() {
 #[test]
 fn hosts_of_a_domain_come_from_the_three_sets_of_a_group() {
     let mut world = domains(3);
-    let wanted = Demand { domain: Some(0), ..demand(false, "default", 3) };
+    let wanted = Policy { domain: Some(0), ..demand(false, "default", 3) };
     assert_eq!(&*first_choice(&world, &wanted).unwrap_err().msg, "no usable group");
     group(&mut world, 11, &[1, 2, 3]);
     let mut selectors = Selectors::default();
     for _ in 0..4 {
         assert_eq!(zones_of(&chosen(&world, &mut selectors, &wanted).unwrap()), ["1", "2", "3"]);
     }
-    let mut refused = |wanted: Demand| chosen(&world, &mut selectors, &wanted).unwrap_err().msg;
+    let mut refused = |wanted: Policy<'_>| chosen(&world, &mut selectors, &wanted).unwrap_err().msg;
     assert_eq!(
-        refused(Demand { domain: Some(5), ..wanted }),
+        refused(Policy { domain: Some(5), ..wanted }),
         "action[getHostFromNodeSetGrp] not found domainid[5]"
     );
     assert_eq!(
-        refused(Demand { domain: Some(0), ..demand(false, "default", 7) }),
+        refused(Policy { domain: Some(0), ..demand(false, "default", 7) }),
         "action[getHostFromNodeSetGrp] need replica cnt [7] but get host cnt [6] from nodesetgrps count[1]"
     );
 }
@@ -724,7 +751,7 @@ fn a_domain_that_lacks_a_set_still_gives_what_it_can() {
     hear_zones(&mut world, &[1, 2], 0);
     assert_eq!(domain::domain_status(&world.view(), 0), GroupStatus::UNAVAILABLE);
     let found =
-        first_choice(&world, &Demand { domain: Some(0), ..demand(false, "default", 3) }).unwrap();
+        first_choice(&world, &Policy { domain: Some(0), ..demand(false, "default", 3) }).unwrap();
     assert_eq!(found.hosts.iter().collect::<BTreeSet<_>>().len(), 3);
 }
 
@@ -862,14 +889,4 @@ proptest! {
             }
         }
     }
-}
-
-#[test]
-fn a_class_names_the_disks_that_a_demand_asks_for() {
-    let mut world = World::one_zone(3);
-    let volume = world.volume(1);
-    let wanted = Demand::data(&world.view(), &volume, StorageClass::REPLICA_HDD.media_type());
-    assert_eq!((wanted.replicas, wanted.media, wanted.domain), (3, MediaType::HDD, None));
-    let wanted = Demand::meta(&world.view(), &volume);
-    assert_eq!((wanted.kind, wanted.media), (PartitionKind::Meta, MediaType::UNSPECIFIED));
 }

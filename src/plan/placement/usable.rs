@@ -109,7 +109,6 @@ pub(crate) fn partitions_and_limit(node: Facts<'_>, rules: &Rules) -> (u32, u64)
         Facts::Meta(_, report, _) => {
             (report.partition_count, meta_partition_limit(Some(report), rules))
         }
-        Facts::Imagined => (0, rules.data_partitions_per_node),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Choosing zones and the hosts in them, without fault domains.
 
-use super::Demand;
+use super::Policy;
 use super::census::Census;
 use super::node_selector::{self, NodeSelector, Random};
 use super::node_set_selector::{self, NodeSetSelector};
@@ -8,7 +8,7 @@ use super::selectors::Selectors;
 use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::model::cubefs::topology::{DEFAULT_NODE_SELECTOR, DEFAULT_NODE_SET_SELECTOR};
-use crate::model::{MediaType, NodeSet, PartitionKind};
+use crate::model::{MediaType, PartitionKind};
 use crate::mutants::mutant;
 use crate::placement::eligibility::{Force, RACK};
 
@@ -16,15 +16,6 @@ use crate::placement::racks::RackLevel;
 use crate::placement::zone_check;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors};
-
-/// What a choice must avoid.
-#[derive(Clone, Debug, Default)]
-pub struct Avoid {
-    /// Node addresses.
-    pub hosts: Vec<String>,
-    pub sets: Vec<NodeSetId>,
-    pub zones: Vec<String>,
-}
 
 /// Which hosts are wanted from the zones.
 pub(super) struct Wanted<'a> {
@@ -34,21 +25,20 @@ pub(super) struct Wanted<'a> {
     /// Zones to use, separated by commas; empty: any.
     pub zone_name: &'a str,
     pub media: MediaType,
-    pub avoid: Avoid,
 }
 
 /// The number of zones for the replicas of a volume. Three zones give 0, as in v3.5.3; that has the
 /// same effect as 2.
-pub(super) fn zone_number(census: &Census<'_>, demand: &Demand) -> usize {
-    if !demand.cross_zone {
+pub(super) fn zone_number(census: &Census<'_>, policy: &Policy<'_>) -> usize {
+    if !policy.cross_zone {
         return 1;
     }
     let cluster = census.cluster;
     let zones = if cluster.rules.fault_domain {
         excluded_zones(cluster).len()
     } else {
-        let named = names(&demand.zone_name).filter(|zone| zone_exists(cluster, zone));
-        let fitting = named.filter(|zone| census.zone_has_media(zone, demand.media)).count();
+        let named = names(policy.zone_name).filter(|zone| zone_exists(cluster, zone));
+        let fitting = named.filter(|zone| census.zone_has_media(zone, policy.pool.media())).count();
         if fitting == 0 { 2 } else { fitting }
     };
     match zones {
@@ -118,20 +108,13 @@ pub(super) fn choose(
             _ => 2,
         };
         let usable = |zone: &&str| {
-            !census.cluster.reports.zone_unavailable(zone)
-                && !wanted.avoid.zones.iter().any(|avoided| avoided == zone)
-                && census.zone_can_write(zone, demand)
+            !census.cluster.reports.zone_unavailable(zone) && census.zone_can_write(zone, demand)
         };
         candidates.into_iter().filter(usable).collect()
     };
     let peers = match zones[..] {
-        [] => {
-            return Err(match census.kind {
-                PartitionKind::Data => errors::NO_ZONE_TO_CREATE_DATA_PARTITION,
-                PartitionKind::Meta => errors::NO_ZONE_TO_CREATE_META_PARTITION,
-            });
-        }
-        [zone] => in_zone(census, selectors, zone, wanted.replicas, &wanted.avoid, random)?,
+        [] => return Err(no_zone(census.kind)),
+        [zone] => in_zone(census, selectors, zone, wanted.replicas, &[], random)?,
         _ if wanted.replicas == 1
             || (census.cluster.rules.fault_domain_zones == 3 && zones.len() >= 3) =>
         {
@@ -159,7 +142,7 @@ fn one_per_zone(
     wanted: &Wanted<'_>,
     random: &mut Random<'_>,
 ) -> Result<Vec<Peer>, ApiError> {
-    let mut avoid = wanted.avoid.clone();
+    let mut avoid = Vec::new();
     let mut peers: Vec<Peer> = Vec::new();
     for _ in 0..wanted.replicas {
         let mut found = Err(errors::NO_DATA_NODE_TO_CREATE_DATA_PARTITION);
@@ -173,7 +156,7 @@ fn one_per_zone(
         }
         // v3.5.3 does not exclude the hosts just chosen; here no host is taken twice.
         let found = found?;
-        avoid.hosts.extend(found.iter().map(|peer| peer.addr.clone()));
+        avoid.extend(found.iter().map(|peer| peer.addr.clone()));
         peers.extend(found);
     }
     Ok(peers)
@@ -205,11 +188,11 @@ fn two_zones(
     let has_racks = |zone| {
         let mut sets = census.cluster.state.node_sets_of_zone(zone);
         census.racks == RackLevel::Strong
-            && sets.any(|set| census.set(set.id, wanted.replicas - 1, false).usable)
+            && sets.any(|set| census.set(set.id, wanted.replicas - 1).usable)
     };
     pair.sort_by_key(|zone| (has_racks(*zone), census.space_left(zone)));
-    let mut peers = in_zone(census, selectors, pair[0], 1, &wanted.avoid, random)?;
-    peers.extend(in_zone(census, selectors, pair[1], wanted.replicas - 1, &wanted.avoid, random)?);
+    let mut peers = in_zone(census, selectors, pair[0], 1, &[], random)?;
+    peers.extend(in_zone(census, selectors, pair[1], wanted.replicas - 1, &[], random)?);
     Ok(peers)
 }
 
@@ -219,7 +202,7 @@ pub(super) fn in_zone(
     selectors: &mut Selectors,
     zone: &str,
     n: usize,
-    avoid: &Avoid,
+    avoid: &[String],
     random: &mut Random<'_>,
 ) -> Result<Vec<Peer>, ApiError> {
     let record = census.cluster.state.zones.get(zone);
@@ -229,27 +212,46 @@ pub(super) fn in_zone(
         (PartitionKind::Meta, Some(zone)) => zone.effective_meta_nodeset_selector(),
     };
     let sets = || census.cluster.state.node_sets_of_zone(zone).map(|set| set.id);
-    let at = |racks: RackLevel, set: NodeSetId| {
-        Census { racks, ..*census }.set(set, n, avoid.sets.contains(&set))
-    };
+    let at = |racks: RackLevel, set: NodeSetId| Census { racks, ..*census }.set(set, n);
     let can_spread =
         census.racks == RackLevel::Weak && sets().any(|set| at(RackLevel::Strong, set).usable);
     let look = |set: NodeSetId| at(if can_spread { RackLevel::Strong } else { census.racks }, set);
     let memory = selectors.sets.entry((census.kind, zone.to_owned())).or_default();
     match node_set_selector::select(NodeSetSelector::named(name), sets(), look, memory, random) {
-        Some(set) => in_set(census, selectors, set, n, &avoid.hosts, random),
-        None => Err(ApiError::internal(match census.kind {
-            PartitionKind::Data => {
-                format!(
-                    "zone[{zone}] alloc node set,replicaNum[{n}] :: {}",
-                    errors::NO_NODE_SET_TO_CREATE_DATA_PARTITION
-                )
-            }
-            PartitionKind::Meta => {
-                format!("zone[{zone}],err[{}]", errors::NO_NODE_SET_TO_CREATE_META_PARTITION)
-            }
-        })),
+        Some(set) => in_set(census, selectors, set, n, avoid, random),
+        None => Err(no_node_set(census.kind, zone, n)),
     }
+}
+
+pub(super) fn no_zone(kind: PartitionKind) -> ApiError {
+    match kind {
+        PartitionKind::Data => errors::NO_ZONE_TO_CREATE_DATA_PARTITION,
+        PartitionKind::Meta => errors::NO_ZONE_TO_CREATE_META_PARTITION,
+    }
+}
+
+pub(super) fn no_node_set(kind: PartitionKind, zone: &str, replicas: usize) -> ApiError {
+    ApiError::internal(match kind {
+        PartitionKind::Data => format!(
+            "zone[{zone}] alloc node set,replicaNum[{replicas}] :: {}",
+            errors::NO_NODE_SET_TO_CREATE_DATA_PARTITION
+        ),
+        PartitionKind::Meta => {
+            format!("zone[{zone}],err[{}]", errors::NO_NODE_SET_TO_CREATE_META_PARTITION)
+        }
+    })
+}
+
+pub(super) fn node_selector(
+    cluster: &Cluster<'_>,
+    kind: PartitionKind,
+    set: NodeSetId,
+) -> NodeSelector {
+    NodeSelector::named(match (kind, cluster.state.node_sets.get(&set)) {
+        (_, None) => DEFAULT_NODE_SELECTOR,
+        (PartitionKind::Data, Some(set)) => set.effective_data_node_selector(),
+        (PartitionKind::Meta, Some(set)) => set.effective_meta_node_selector(),
+    })
 }
 
 /// Hosts from one node set. If the census has a rack level, they keep out of each other's racks and those of `avoid`.
@@ -286,16 +288,7 @@ fn select(
     avoid: &[String],
     random: &mut Random<'_>,
 ) -> Result<Vec<Peer>, ApiError> {
-    let selector = |set: &NodeSet| match census.kind {
-        PartitionKind::Data => NodeSelector::named(set.effective_data_node_selector()),
-        PartitionKind::Meta => NodeSelector::named(set.effective_meta_node_selector()),
-    };
-    let selector = census
-        .cluster
-        .state
-        .node_sets
-        .get(&set)
-        .map_or(NodeSelector::named(DEFAULT_NODE_SELECTOR), |set| selector(set));
+    let selector = node_selector(census.cluster, census.kind, set);
     let mut nodes: Vec<_> = census.set_nodes(set).into_iter().map(|counted| counted.node).collect();
     for node in &mut nodes {
         node.excluded = avoid.iter().any(|host| host == node.addr);

@@ -1,8 +1,9 @@
 //! The hosts of a new partition, against trying every set of nodes.
 
 use super::{node, racked};
+use crate::model::Pool;
 use crate::model::{MediaType, Volume};
-use crate::placement::{self, Demand, Selectors};
+use crate::placement::{self, Policy, Selectors};
 use crate::world::choices::{all, for_all};
 use crate::world::{World, data_heartbeat, random};
 use std::collections::BTreeSet;
@@ -47,11 +48,11 @@ fn hosts_are_found_exactly_if_some_nodes_keep_the_rules() {
                     valid.retain(is_spread);
                 }
                 let volume = Volume { dp_replica_num: replicas, ..volume.clone() };
-                let demand = Demand::data(&world.view(), &volume, MediaType::SSD);
+                let policy = Policy::of(&world.view(), &volume, Pool::Data(MediaType::SSD));
                 let chosen = placement::choose(
                     &world.view(),
                     &mut Selectors::default(),
-                    &demand,
+                    &policy,
                     &mut random(1),
                 );
                 let chosen = chosen

@@ -1,7 +1,7 @@
 //! A drain leaves clients a partition that they know and can write to, whenever the leader changes.
 
 use super::{node, partition, racked};
-use crate::autopilot::Drains;
+use crate::autopilot::Targets;
 use crate::limits::DATA_PARTITION_SIZE_DEFAULT;
 use crate::model::{Autopilot, DataPartition, Duty, Ending, Move, ReplicaDisk};
 use crate::moves::MoveChange;
@@ -120,8 +120,8 @@ fn a_queued_move_of_the_only_writable_partition_begins_only_as_a_repair_or_a_cha
         let mv = Move { duty, from: node(0), partition: dp.partition_id, ..Move::default() };
         let (mut selectors, mut loads) = (Selectors::default(), Loads::of(&world.state));
         let cluster = world.view();
-        let taken = (&mut loads, &mut Drains::new(&cluster));
-        let start = queue::admit(&cluster, &mut selectors, taken, &dp, &mv, &mut || 0);
+        let taken = (&mut loads, &mut Targets::new(&cluster));
+        let start = queue::admit(&cluster, &mut selectors, taken, &dp, &mv);
         match start {
             Ok(change) if is_only && matches!(duty, Some(Space | Placement | Balance)) => {
                 assert!(matches!(change, MoveChange::Finish { ending: Ending::Cancelled, .. }));

@@ -14,6 +14,7 @@ use crate::cluster::reports::{DataPartitionReports, DataReplica, Reports};
 use crate::cluster::{Cluster, Moment};
 use crate::integrity::copies::hides_replica;
 use crate::limits::DATA_NODE_RESERVED;
+use crate::model::InPool;
 use crate::model::{DataPartition, PartitionStatus, Volume};
 use crate::moves::fence::is_fenced;
 use crate::volumes::partition::is_stuck;
@@ -46,7 +47,7 @@ pub fn assess(cluster: &Cluster<'_>, partition: &DataPartition, volume: &Facts) 
             .total()
             .is_none_or(|total| total.saturating_sub(reported.used()) > DATA_NODE_RESERVED)
         && (leader.is_some() || presumed || fresh)
-        && !volume.is_full(partition.effective_media_type(cluster.rules.legacy_media_type))
+        && !volume.is_full(cluster.pool_of(partition).media())
         && !volume.forbidden
         && !partition.is_recover
         && !hides_replica(cluster.state, partition)
@@ -147,7 +148,7 @@ pub fn check<'a>(
             let seen = assess(cluster, partition, facts);
             let missing = missing_hosts(cluster, partition);
             if seen.status == PartitionStatus::READ_WRITE {
-                let media = partition.effective_media_type(moment.rules.legacy_media_type);
+                let media = partition.pool(moment.rules.legacy_media_type).media();
                 *found.writable.entry(media).or_default() += 1;
                 if has_main_class(cluster, partition) {
                     found.add_writable(1, partition.hosts.iter());

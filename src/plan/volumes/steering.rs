@@ -4,10 +4,12 @@
 //! volume's last writable partitions, whatever fails later.
 
 use crate::cluster::Cluster;
+use crate::model::InPool;
+use crate::model::Pool;
 use crate::model::own::slow::Steering;
 use crate::model::{DataPartition, MediaType, PartitionStatus, Volume};
 use crate::mutants::mutant;
-use crate::placement::{Demand, Selectors, choose_for};
+use crate::placement::{Policy, Selectors, choose_for};
 use crate::volumes::data_partition;
 use crate::volumes::volume::{Facts, is_writable_soon};
 
@@ -25,8 +27,8 @@ pub fn is_avoided(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
 
 /// A new partition would be on neither.
 pub fn can_place_elsewhere(cluster: &Cluster<'_>, volume: &Volume, media: MediaType) -> bool {
-    let (demand, reports) = (Demand::data(cluster, volume, media), cluster.reports);
-    let chosen = choose_for(cluster, &mut Selectors::default(), (&demand, Some(volume)), &mut || 0);
+    let (policy, reports) = (Policy::of(cluster, volume, Pool::Data(media)), cluster.reports);
+    let chosen = choose_for(cluster, &mut Selectors::default(), (&policy, Some(volume)), &mut || 0);
     chosen.is_ok_and(|it| {
         it.hosts
             .iter()
@@ -71,7 +73,7 @@ impl<'a> Detour<'a> {
 
     /// Clients are told to write elsewhere.
     pub fn bypasses(&self, dp: &DataPartition) -> bool {
-        let media = dp.effective_media_type(self.cluster.rules.legacy_media_type);
+        let media = self.cluster.pool_of(dp).media();
         self.cluster.reports.withdrawals.has_partition(dp.partition_id)
             || (self.media.contains(&media) && is_avoided(&self.cluster, dp))
     }
@@ -84,7 +86,7 @@ fn of_medium<'a>(
 ) -> impl Iterator<Item = &'a DataPartition> + use<'a> {
     let legacy = cluster.rules.legacy_media_type;
     let all = cluster.state.data_partitions_of_volume(volume.id).rev().map(|it| &**it);
-    all.filter(move |it| !it.is_discard && it.effective_media_type(legacy) == media)
+    all.filter(move |it| !it.is_discard && it.pool(legacy).media() == media)
 }
 
 /// The partitions that a volume lacks for a detour. A client drops at most a third of its writable partitions a

@@ -4,6 +4,7 @@ use super::data_partition;
 use crate::cluster::Cluster;
 use crate::cluster::reports::{MetaPartitionReports, sum};
 use crate::limits::{GIB, deletion_count_interval};
+use crate::model::InPool;
 use crate::model::{DataPartition, MediaType, PartitionStatus, StorageClass, Volume, VolumeType};
 use crate::mutants::mutant;
 use crate::volumes::partition::{Partition, live_hosts};
@@ -216,7 +217,7 @@ fn writable<'a>(
     all.filter(move |p| {
         data_partition::assess(cluster, p, &facts).status == PartitionStatus::READ_WRITE
     })
-    .map(|p| p.effective_media_type(cluster.rules.legacy_media_type))
+    .map(|p| cluster.pool_of(p).media())
 }
 
 /// The data partition takes writes, or will as soon as its raft group has reported its next leader.
@@ -297,7 +298,7 @@ fn missing_writable(cluster: &Cluster<'_>, volume: &Volume, media: MediaType) ->
     let (facts, legacy) = (Facts::of(cluster, volume), cluster.rules.legacy_media_type);
     let all = cluster.state.data_partitions_of_volume(volume.id).rev();
     let writable = all.filter(|p| {
-        p.effective_media_type(legacy) == media
+        p.pool(legacy).media() == media
             && (is_writable_soon(cluster, p, &facts) || has_never_had_leader(cluster, p))
     });
     let writable = writable.take(enough).count();

@@ -10,6 +10,7 @@ use crate::cluster::reports::arrivals::CLIENTS_KNOW_AFTER;
 use crate::cluster::reports::lag::PROLONGED_MAX;
 use crate::ids::{PartitionId, VolumeId};
 use crate::integrity::copies::{VIEWS_RENEWED_SECS, ended_within, pauses_appends};
+use crate::model::InPool;
 use crate::model::{DataPartition, Duty, Move, PartitionKind, PastMove, Phase, Volume};
 use crate::moves::precedence::is_stalled;
 use crate::moves::room::has_free_space;
@@ -34,9 +35,7 @@ const SAMPLE: usize = 256;
 pub(crate) fn has_main_class(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
     let legacy = cluster.rules.legacy_media_type;
     let class = cluster.state.volumes.get(&dp.vol_id).map(|it| it.effective_storage_class(legacy));
-    class
-        .filter(|it| it.is_replica())
-        .is_none_or(|it| it.media_type() == dp.effective_media_type(legacy))
+    class.filter(|it| it.is_replica()).is_none_or(|it| it.media_type() == dp.pool(legacy).media())
         || mutant!("clients write to any storage class")
 }
 

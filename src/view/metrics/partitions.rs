@@ -45,7 +45,7 @@ pub(super) fn data(page: &mut Page, cluster: &Cluster<'_>) {
     let mut troubled: BTreeMap<(&str, u8, &str), usize> = BTreeMap::new();
     for record in state.volumes.values().filter(|record| !record.is_deleted()) {
         for dp in state.data_partitions_of_volume(record.id).filter(|dp| !dp.is_discard) {
-            let medium = dp.effective_media_type(cluster.rules.legacy_media_type).text();
+            let medium = cluster.pool_of(dp).media().text();
             let mut count =
                 |name| *troubled.entry((name, record.dp_replica_num, medium)).or_default() += 1;
             let lives = |host: &&String| data_partition::life(cluster, &**dp, host) != Life::Dead;

@@ -4,10 +4,11 @@ use super::Scene;
 use crate::checks::placement;
 use crate::nodes::{Call, Part};
 use cfs_master::ids::PartitionId;
+use cfs_master::model::Pool;
 use cfs_master::model::{
     Counter, DataPartition, MediaType, MetaPartition, PartitionKind, ReplicaDisk, Volume,
 };
-use cfs_master::plan::placement::{Chosen, Demand, choose};
+use cfs_master::plan::placement::{Chosen, Policy, choose};
 
 fn media(volume: &Volume) -> MediaType {
     if volume.zone_name.contains("hdd") { MediaType::HDD } else { MediaType::SSD }
@@ -20,14 +21,14 @@ fn hosts(scene: &Scene, kind: PartitionKind, volume: &Volume) -> Option<Chosen> 
     let (cluster, ground) =
         (moment.view(&store.live.reports), store.planning.ground(&moment.state, &scene.fleet));
     let demand = match kind {
-        PartitionKind::Data => Demand::data(&cluster, volume, media(volume)),
-        PartitionKind::Meta => Demand::meta(&cluster, volume),
+        PartitionKind::Data => Policy::of(&cluster, volume, Pool::Data(media(volume))),
+        PartitionKind::Meta => Policy::of(&cluster, volume, Pool::Meta),
     };
     let selectors = &mut scene.selectors.lock().expect("lock");
-    let chosen = choose(&cluster, selectors, &demand, &mut || scene.draw(u64::MAX)).ok();
+    let chosen = choose(&cluster, selectors, &policy, &mut || scene.draw(u64::MAX)).ok();
     scene.judge(match &chosen {
         Some(it) => placement::hosts(&ground, kind, volume, &it.hosts),
-        None => placement::refusal(&ground, kind, volume, demand.replicas),
+        None => placement::refusal(&ground, kind, volume, policy.replicas),
     });
     chosen.filter(|it| {
         store.commits_in_doubt == 0 && it.hosts.iter().all(|host| scene.fleet.is_reachable(host))

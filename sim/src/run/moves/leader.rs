@@ -132,7 +132,7 @@ async fn execute(scene: &Scene) {
 async fn work(scene: &Scene, job: Job) -> Job {
     match &job {
         Job::Begin => {
-            for (mv, change) in scene.decide(|it| it.beginnings(&mut || scene.draw(u64::MAX))) {
+            for (mv, change) in scene.decide(|it| it.beginnings()) {
                 make(scene, &mv, &change);
             }
         }

@@ -134,7 +134,7 @@ fn request(scene: &Scene, ((kind, id), way, addr): &Wish) -> Result<(), ApiError
         }
         (PartitionKind::Meta, Way::Off | Way::Force) => {
             let request = MetaMove { partition: *id, from: addr.clone(), to: String::new() };
-            let to = scene.decide(|it| it.meta_target(&request, &mut || scene.draw(u64::MAX)))?;
+            let to = scene.decide(|it| it.meta_target(&request))?;
             scene.commit(|it, txn| it.migrate_meta(txn, &request, &to)).map(drop)
         }
         (PartitionKind::Meta, Way::Add) => {

@@ -7,6 +7,7 @@ use super::shared::{set_attributes, set_transactions, transaction_mask, trash_in
 use crate::api::routing::params::Params;
 use crate::go::number::parse_int;
 use crate::limits::GIB;
+use crate::model::InPool;
 use crate::model::{ClassQuota, StorageClass, Volume, VolumeType};
 use crate::plan::volumes::storage_class::{CLASS_NUMBERS, class_name, class_names};
 use crate::state::State;
@@ -220,14 +221,13 @@ fn possible_hosts(state: &State, volume: &Volume) -> usize {
     let legacy = state.settings.legacy_data_media_type;
     let zones: Vec<&str> = volume.zone_name.split(',').filter(|it| !it.is_empty()).collect();
     let partitions = state.data_partitions_of_volume(volume.id);
-    let media: BTreeSet<_> = partitions.map(|it| it.effective_media_type(legacy)).collect();
+    let media: BTreeSet<_> = partitions.map(|it| it.pool(legacy).media()).collect();
     let usable = state.data_nodes.values().filter(|it| {
         !it.to_be_offline
             && (volume.cross_zone || zones.is_empty() || zones.contains(&it.effective_zone_name()))
     });
     let usable: Vec<_> = usable.collect();
-    let of_media =
-        |media| usable.iter().filter(|it| it.effective_media_type(legacy) == media).count();
+    let of_media = |media| usable.iter().filter(|it| it.pool(legacy).media() == media).count();
     media.into_iter().map(of_media).min().unwrap_or(usable.len())
 }
 

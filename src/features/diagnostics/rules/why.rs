@@ -2,6 +2,7 @@
 
 use super::age;
 use super::health::Outages;
+use crate::model::Pool;
 use crate::model::{
     DataNode, DataPartition, Ending, MetaNode, MetaPartition, Move, PartitionKey, PartitionKind,
     PartitionStatus, PastMove, Phase, Volume,
@@ -15,7 +16,7 @@ use crate::plan::cluster::replica_life::Life;
 use crate::plan::integrity::copies::{describe, is_condemned};
 use crate::plan::moves::waits::Reason;
 use crate::plan::placement::eligibility::{NewReplica, Site};
-use crate::plan::placement::{Demand, Selectors, choose_for};
+use crate::plan::placement::{Policy, Selectors, choose_for};
 use crate::plan::volumes::partition::{Assessment, Partition, life};
 use crate::plan::volumes::steering::Detour;
 use crate::plan::volumes::volume::{Facts, has_never_had_leader};
@@ -97,7 +98,7 @@ pub fn data_partition(cluster: &Cluster<'_>, dp: &DataPartition, waits: WaitsFor
             slow.as_deref().unwrap_or("a restart or move is planned")
         ));
     }
-    let is_full = facts.is_full(dp.effective_media_type(cluster.rules.legacy_media_type));
+    let is_full = facts.is_full(cluster.pool_of(dp).media());
     let reported = cluster.reports.data_partition(dp.partition_id);
     let is_settling = (dp.is_recover || reported.is_some_and(|it| it.is_repairing()))
         && !cluster.state.moves.contains_key(&(PartitionKind::Data, dp.partition_id));
@@ -322,10 +323,10 @@ pub fn volume(cluster: &Cluster<'_>, volume: &Volume) -> Answer {
     let legacy = cluster.rules.legacy_media_type;
     let classes = volume.effective_allowed_storage_class(legacy);
     let media = classes.into_iter().filter(|class| class.is_replica()).map(|c| c.media_type());
-    let demands = media.map(|media| ("data", Demand::data(cluster, volume, media)));
-    for (what, demand) in demands.chain([("meta", Demand::meta(cluster, volume))]) {
+    let policies = media.map(|media| ("data", Policy::of(cluster, volume, Pool::Data(media))));
+    for (what, policy) in policies.chain([("meta", Policy::of(cluster, volume, Pool::Meta))]) {
         let mut selectors = Selectors::default();
-        if let Err(why) = choose_for(cluster, &mut selectors, (&demand, Some(volume)), &mut || 0) {
+        if let Err(why) = choose_for(cluster, &mut selectors, (&policy, Some(volume)), &mut || 0) {
             because.push(format!("no new {what} partition can be placed: {}", why.text()));
         }
     }

@@ -1,21 +1,25 @@
 //! Partitions that lie in other zones, or in fewer, than a new one of their volume would.
 
-use crate::model::{MediaType, PartitionKey, PartitionKind, Volume};
+use crate::model::{InPool, PartitionKey, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::placement::{ZoneMap, ZoneRule};
+use crate::plan::placement::eligibility::Site;
+use crate::plan::placement::{Policy, ZoneMap};
 use crate::plan::volumes::partition::Partition;
 use std::collections::BTreeMap;
 
-/// The zone of each node, and the zones that have nodes.
+/// Where each node stands, and the zones that have nodes.
 pub struct Zones<'a> {
-    of_node: BTreeMap<(PartitionKind, &'a str), &'a str>,
+    sites: BTreeMap<(PartitionKind, &'a str), Site<'a>>,
     map: ZoneMap<'a>,
 }
 
 impl<'a> Zones<'a> {
     pub fn of(cluster: &Cluster<'a>) -> Self {
-        let of_node = cluster.nodes().map(|(kind, addr, zone)| ((kind, addr), zone)).collect();
-        Self { of_node, map: ZoneMap::of(cluster) }
+        let sites = cluster.nodes().filter_map(|(kind, addr, _)| Site::of(cluster, kind, addr));
+        Self {
+            sites: sites.map(|it| ((it.kind, it.addr), it)).collect(),
+            map: ZoneMap::of(cluster),
+        }
     }
 
     /// Those of a volume that are not being moved.
@@ -23,29 +27,32 @@ impl<'a> Zones<'a> {
         if volume.is_deleted() {
             return Vec::new();
         }
-        let (state, legacy) = (cluster.state, cluster.rules.legacy_media_type);
-        let rule = |kind, media| self.map.rule(cluster, volume, (kind, media));
+        let state = cluster.state;
         let data = state.data_partitions_of_volume(volume.id).filter(|it| !it.is_discard);
-        let data = data.filter_map(|it| {
-            self.look(&**it, &rule(PartitionKind::Data, it.effective_media_type(legacy)))
-        });
-        let of_meta = rule(PartitionKind::Meta, MediaType::UNSPECIFIED);
-        let meta =
-            state.meta_partitions_of_volume(volume.id).filter_map(|it| self.look(&**it, &of_meta));
-        data.chain(meta).filter(|key| !state.moves.contains_key(key)).collect()
+        let data = data.filter(|it| self.is_misplaced(cluster, volume, &***it));
+        let meta = state.meta_partitions_of_volume(volume.id);
+        let meta = meta.filter(|it| self.is_misplaced(cluster, volume, &***it));
+        let keys = data.map(|it| it.key()).chain(meta.map(|it| it.key()));
+        keys.filter(|key| !state.moves.contains_key(key)).collect()
     }
 
-    fn look<P: Partition>(&self, partition: &P, rule: &ZoneRule<'_>) -> Option<PartitionKey> {
-        let hosts = partition.hosts().iter();
-        let zones: Vec<&str> =
-            hosts.filter_map(|host| self.of_node.get(&(P::KIND, host.as_str())).copied()).collect();
-        (rule.violations(zones.iter().copied()) > 0).then_some((P::KIND, partition.id()))
+    fn is_misplaced<P: Partition + InPool>(
+        &self,
+        cluster: &Cluster<'_>,
+        volume: &Volume,
+        partition: &P,
+    ) -> bool {
+        let site = |host: &'_ String| self.sites.get(&(P::KIND, host.as_str())).copied();
+        let hosts = Vec::from_iter(partition.hosts().iter().filter_map(site));
+        let policy = Policy::of(cluster, volume, cluster.pool_of(partition));
+        policy.fit(cluster, &self.map, hosts.iter()).zones > 0
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::MediaType;
     use crate::plan::world::World;
 
     #[test]

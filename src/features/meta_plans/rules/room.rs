@@ -3,11 +3,12 @@
 use super::{ends, replica_after};
 use crate::ids::{NodeId, NodeSetId};
 use crate::limits::GIB;
+use crate::model::PartitionKind;
 use crate::model::{MetaNode, PartitionBalance, ReplicaBalance};
+use crate::plan::autopilot::Targets;
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::reports::MetaNodeReport;
-use crate::plan::placement::ZoneMap;
-use crate::plan::placement::eligibility::{Force, RACK, Site};
+use crate::plan::placement::eligibility::{self, Force, Site};
 use std::collections::BTreeMap;
 
 /// Memory that stays free on a node that takes replicas.
@@ -78,6 +79,35 @@ pub(super) struct Need<'a> {
     pub size: u64,
 }
 
+impl Need<'_> {
+    /// Targets among these nodes that stay below the ratio `high`, and the strongest objection to them.
+    fn among(
+        &self,
+        cluster: &Cluster<'_>,
+        targets: &mut Targets<'_>,
+        nodes: &BTreeMap<NodeId, Spare<'_>>,
+        high: f64,
+    ) -> Option<(Force, Vec<NodeId>)> {
+        let mp = cluster.state.meta_partitions.get(&self.entry.id)?;
+        let has_room =
+            |site: &Site<'_>| nodes.get(&site.id).is_some_and(|it| it.has_room(self.size, high));
+        let mut earlier = Vec::from_iter(self.moves.iter().map(ends));
+        let mut objection = Force::Waived;
+        let mut chosen = Vec::new();
+        for old in self.leaving {
+            let mut replica = replica_after(cluster, mp, &old.source, earlier.iter().copied());
+            replica.room = Some(eligibility::Room::Planned(&has_room));
+            let key = (PartitionKind::Meta, mp.partition_id);
+            let to = targets.for_request(key, replica.clone(), &[]).ok()?;
+            let site = Site::of(cluster, PartitionKind::Meta, &to)?;
+            objection = objection.max(replica.on(cluster, &site).verdict(&[]));
+            chosen.push(site.id);
+            earlier.push((&old.source, site.addr));
+        }
+        Some((objection, chosen))
+    }
+}
+
 /// Where targets are looked for, seen from a replica.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reach {
@@ -90,7 +120,7 @@ pub(super) enum Reach {
 /// The nodes that use little of their memory.
 pub(super) struct Room<'a> {
     pub cluster: Cluster<'a>,
-    zones: ZoneMap<'a>,
+    targets: Targets<'a>,
     /// By zone and node set.
     sets: BTreeMap<(String, NodeSetId), BTreeMap<NodeId, Spare<'a>>>,
     mid: f64,
@@ -114,12 +144,12 @@ impl<'a> Room<'a> {
                     .insert(node.id, spare);
             }
         }
-        Self { cluster: *cluster, zones: ZoneMap::of(cluster), sets, mid, high }
+        Self { cluster: *cluster, targets: Targets::without_budgets(cluster), sets, mid, high }
     }
 
     /// A node for each replica that leaves, all of one node set.
     pub(super) fn find(
-        &self,
+        &mut self,
         from: &ReplicaBalance,
         reach: Reach,
         need: &Need<'_>,
@@ -129,40 +159,11 @@ impl<'a> Room<'a> {
             () if *zone == from.src_zone_name => Reach::Zone,
             () => Reach::OtherZones,
         };
-        let sets = self.sets.iter().filter(|it| reach_of(it.0) == reach);
-        sets.filter_map(|(_, nodes)| self.of_nodes(nodes, need))
-            .min_by_key(|it| it.0)
-            .map(|it| it.1)
-    }
-
-    /// The least used eligible nodes, and the strongest objection to them.
-    fn of_nodes(
-        &self,
-        nodes: &BTreeMap<NodeId, Spare<'a>>,
-        need: &Need<'_>,
-    ) -> Option<(Force, Vec<NodeId>)> {
-        let (cluster, entry) = (&self.cluster, need.entry);
-        let mp = cluster.state.meta_partitions.get(&entry.id)?;
-        let is_new = |it: &&Spare<'_>| entry.original.iter().all(|old| old.source != it.node.addr);
-        let mut spares: Vec<_> =
-            nodes.values().filter(is_new).filter(|it| it.has_room(need.size, self.high)).collect();
-        spares.sort_by(|a, b| a.ratio(a.counted()).total_cmp(&b.ratio(b.counted())));
-        let mut earlier = Vec::from_iter(need.moves.iter().map(ends));
-        let (mut worst, mut chosen) = (Force::Waived, Vec::new());
-        for old in need.leaving {
-            let mut replica = replica_after(cluster, mp, &old.source, earlier.iter().copied());
-            replica.zones = Some(&self.zones);
-            let sites = spares.iter().map(|it| Site::meta(cluster, it.node));
-            let rank = |it: &Site<'_>| {
-                let case = replica.on(cluster, it);
-                (case.verdict(&[(&RACK, Force::Binding)]), case.verdict(&[]))
-            };
-            let ((_, force), site) = sites.map(|it| (rank(&it), it)).min_by_key(|it| it.0)?;
-            worst = worst.max(force);
-            chosen.push(site.id);
-            earlier.push((&old.source, site.addr));
-        }
-        (worst < Force::Binding).then_some((worst, chosen))
+        let sets = self.sets.iter().filter(|(set, _)| reach_of(set) == reach);
+        let found = sets.filter_map(|(_, nodes)| {
+            need.among(&self.cluster, &mut self.targets, nodes, self.high)
+        });
+        found.min_by_key(|(objection, _)| *objection).map(|(_, nodes)| nodes)
     }
 
     /// Makes the moves to these nodes and reserves the room there.
@@ -184,6 +185,7 @@ impl<'a> Room<'a> {
                     dst_zone_name: spare.node.zone_name.clone(),
                     ..ReplicaBalance::clone(replica)
                 });
+                self.targets.reserve(&spare.node.addr, size.saturating_mul(SIZE_FACTOR));
                 spare.promised = spare.promised.saturating_add(size);
                 if spare.ratio(spare.counted()) >= mid {
                     set.remove(id);

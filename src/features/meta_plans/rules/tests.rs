@@ -2,15 +2,17 @@
 //! no plan makes a node too full, and a running plan ends with all moves done or says why not.
 //! Method: plans on random clusters, run while moves take long and leaders change.
 
-use super::execution::{self, Memory, PlanView, Step};
+use super::execution;
 use super::{Draft, relieve, status};
 use crate::features::meta_plans::run::drain_plan;
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::limits::GIB;
+use crate::model::cubefs::balance::DONE_KEPT_SECS;
 use crate::model::{
     BalancePlan, MediaType, MetaNode, MetaPartition, Move, PartitionBalance, PartitionKind,
     ReplicaBalance, StorageClass, Task, Volume,
 };
+use crate::plan::moves::drain;
 use crate::plan::placement::eligibility::Site;
 use crate::plan::world::{WALL, World, meta_addr, meta_heartbeat, meta_report};
 use crate::wire::reply::ApiError;
@@ -411,10 +413,9 @@ proptest! {
 
 // ---- carrying out
 
-/// A plan that runs, with what its leader remembers.
+/// A plan that runs.
 struct Run {
     stage: Stage,
-    memory: Memory,
     /// Moves that were asked for.
     migrated: Vec<(PartitionId, String, String)>,
 }
@@ -422,7 +423,7 @@ struct Run {
 impl Run {
     fn of(mut stage: Stage, plan: BalancePlan) -> Self {
         stage.world.put(execution::run(&plan));
-        Self { stage, memory: Memory::default(), migrated: Vec::new() }
+        Self { stage, migrated: Vec::new() }
     }
 
     fn relief(mut stage: Stage) -> Self {
@@ -434,43 +435,32 @@ impl Run {
         BalancePlan::clone(self.stage.world.state.balance_plan.as_ref().expect("a plan"))
     }
 
-    fn next(&mut self) -> Step {
-        let plan = self.plan();
-        let world = &self.stage.world;
-        PlanView { cluster: world.view(), plan: &plan, memory: &mut self.memory }.next_step()
-    }
-
     /// Does the plan's steps until it waits or ends. A move stays under way until `arrive`.
     fn go(&mut self) {
         for _ in 0..100 {
             if self.plan().status != status::RUNNING {
                 return;
             }
-            match self.next() {
-                Step::Wait => return,
-                Step::Record(plan) => self.stage.world.put(*plan),
-                Step::Lead { partition, on } => {
-                    self.memory.asked_to_lead(on.clone(), self.stage.world.now);
-                    self.stage.leaders.insert(partition, on);
-                    return;
-                }
-                Step::Migrate { partition, from, to } => {
-                    let to_peer = self.stage.node(&to).peer();
-                    let base = Move {
-                        kind: PartitionKind::Meta,
-                        partition,
-                        volume: self.stage.mp(partition).vol_id,
-                        ..Move::default()
-                    };
-                    self.stage.world.put(Move {
-                        task: Task::Replace,
-                        from: from.clone(),
-                        to: to_peer,
-                        ..base
-                    });
-                    self.migrated.push((partition, from, to));
-                }
-                Step::IsInOrder { .. } => self.memory.answered_in_order(true),
+            let mut started = None;
+            let next = execution::advanced(&self.stage.world.view(), &self.plan(), |id, goal| {
+                started = Some((id, goal.source.clone(), goal.destination.clone()));
+                Ok(())
+            });
+            if next == self.plan() {
+                return;
+            }
+            self.stage.world.put(next);
+            if let Some((partition, from, to)) = started {
+                self.stage.world.put(Move {
+                    kind: PartitionKind::Meta,
+                    partition,
+                    task: Task::Replace,
+                    actor: crate::model::Actor::MetaBalance,
+                    from: from.clone(),
+                    to: self.stage.node(&to).peer(),
+                    ..Move::default()
+                });
+                self.migrated.push((partition, from, to));
             }
         }
         panic!("the plan goes on for ever: {:?}", self.plan());
@@ -521,37 +511,9 @@ fn a_plan_that_runs_moves_its_replicas_and_is_done() {
         (plan.status.as_str(), plan.done_count, first_move(&plan).status.as_str()),
         ("done", 1, "done")
     );
-    assert_eq!(plan.expire.unix_secs(), run.stage.world.wall() + execution::DONE_KEPT_SECS);
+    assert_eq!(plan.expire.unix_secs(), run.stage.world.wall() + DONE_KEPT_SECS);
     assert_eq!(run.migrated, vec![(PartitionId(1), meta_addr(1, 3), meta_addr(1, 4))]);
     assert!(run.stage.mp(PartitionId(1)).has_host(&meta_addr(1, 4)));
-}
-
-#[test]
-fn another_replica_leads_before_the_leader_moves() {
-    let mut stage = one_full_node();
-    stage.leaders.insert(PartitionId(1), meta_addr(1, 3));
-    let mut run = Run::relief(stage);
-    run.go();
-    assert_eq!(run.stage.leaders[&PartitionId(1)], meta_addr(1, 1));
-    assert!(run.migrated.is_empty());
-    run.pass(10);
-    run.go();
-    assert_eq!(run.migrated.len(), 1);
-}
-
-#[test]
-fn a_leader_that_does_not_give_way_fails_the_plan() {
-    let mut run = Run::relief(one_full_node());
-    let leads = meta_addr(1, 3);
-    for _ in 0..40 {
-        run.stage.leaders.insert(PartitionId(1), leads.clone());
-        run.pass(10);
-        run.go();
-    }
-    let plan = run.plan();
-    assert_eq!((plan.status.as_str(), first_move(&plan).status.as_str()), ("error", "error"));
-    assert!(plan.msg.starts_with("Try to change leader to 10.1.2."), "{}", plan.msg);
-    assert!(run.migrated.is_empty());
 }
 
 #[test]
@@ -560,7 +522,6 @@ fn the_next_leader_goes_on_with_a_move_under_way() {
     run.go();
     assert_eq!(run.migrated.len(), 1);
     run.stage.world.new_leader();
-    run.memory = Memory::default();
     run.go();
     run.arrive();
     let plan = run.finish();
@@ -571,9 +532,11 @@ fn the_next_leader_goes_on_with_a_move_under_way() {
 fn a_young_leader_waits_for_what_it_has_not_heard() {
     let mut run = Run::relief(one_full_node());
     run.stage.world.new_leader();
-    assert_eq!(run.next(), Step::Wait);
+    run.go();
+    assert_eq!(run.migrated, []);
     run.stage.hear();
-    assert!(matches!(run.next(), Step::Record(_)));
+    run.go();
+    assert_eq!(run.migrated.len(), 1);
 }
 
 #[test]
@@ -614,7 +577,7 @@ fn a_partition_whose_replicas_are_elsewhere_by_now_is_passed_by() {
 }
 
 #[test]
-fn a_partition_without_leader_is_passed_by_after_five_minutes() {
+fn a_partition_without_leader_is_skipped() {
     let mut run = Run::relief(one_full_node());
     run.stage.leaders.clear();
     run.pass(10);
@@ -682,29 +645,44 @@ fn a_writable_node_takes_no_replica_while_a_plan_drains_it() {
 
 #[test]
 fn a_move_that_cannot_begin_fails_the_plan() {
-    let mut run = Run::relief(one_full_node());
-    run.go();
-    let why = ApiError::internal("refused");
-    let plan = execution::could_not_begin(&run.plan(), PartitionId(1), &meta_addr(1, 3), &why)
-        .expect("it is on its way");
+    let run = Run::relief(one_full_node());
+    let refuse = |_, _: &ReplicaBalance| Err(ApiError::internal("refused"));
+    let plan = execution::advanced(&run.stage.world.view(), &run.plan(), refuse);
     assert_eq!(
         (plan.status.as_str(), plan.msg.as_str(), first_move(&plan).status.as_str()),
         ("error", "refused", "error")
     );
-    assert_eq!(execution::could_not_begin(&plan, PartitionId(1), &meta_addr(1, 3), &why), None);
 }
 
 #[test]
-fn a_replica_that_another_node_took_has_arrived_too() {
-    let mut run = Run::relief(one_full_node());
-    run.go();
-    run.arrive();
-    let mut mp = run.stage.mp(PartitionId(1));
-    mp.hosts.retain(|host| *host != meta_addr(1, 4));
-    run.stage.world.put(mp);
-    let plan = run.finish();
-    assert_eq!((plan.status.as_str(), plan.done_count), ("done", 1));
-    assert!(first_move(&plan).msg.starts_with("the replica was moved to a node other than"));
+fn a_move_that_fails_or_is_cancelled_ends_the_plan() {
+    use crate::model::{Ending, PastMove};
+    for ending in [Ending::Failed, Ending::Cancelled] {
+        let mut run = Run::relief(one_full_node());
+        run.go();
+        let last = Move::clone(run.stage.world.state.moves.values().next().unwrap());
+        run.stage.world.delete(&last);
+        let (kind, partition) = (last.kind, last.partition);
+        run.stage.world.put(PastMove { kind, partition, ending, last, ..PastMove::default() });
+        let plan = run.finish();
+        assert_eq!((plan.status.as_str(), run.migrated.len()), ("error", 1));
+        assert!(plan.msg.starts_with("the move of meta partition 1"), "{}", plan.msg);
+    }
+}
+
+#[test]
+fn the_plan_of_a_drain_is_done_when_the_last_replica_has_left() {
+    let (mut stage, addr) = (one_full_node(), meta_addr(1, 3));
+    let plan = stage.empty(&addr).plan;
+    for (left, entry) in plan.plan.iter().enumerate() {
+        let followed = drain::meta::plan::followed(&stage.world.view(), &plan, &addr, &[]);
+        assert_eq!((followed.status.as_str(), followed.done_count), ("running", left as i64));
+        let mut mp = stage.mp(entry.id);
+        mp.hosts.retain(|host| *host != addr);
+        stage.world.put(mp);
+    }
+    let followed = drain::meta::plan::followed(&stage.world.view(), &plan, &addr, &[]);
+    assert_eq!((followed.status.as_str(), followed.done_count), ("done", plan.total));
 }
 
 proptest! {
@@ -725,7 +703,6 @@ proptest! {
             prop_assert!(turns < 5_000, "it takes for ever");
             if change.is_some_and(|at| turns % at == 0) {
                 run.stage.world.new_leader();
-                run.memory = Memory::default();
                 change = changes.next();
             }
             run.go();

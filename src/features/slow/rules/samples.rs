@@ -230,11 +230,11 @@ fn groups(cluster: &Cluster<'_>) -> Vec<Vec<Peer>> {
     for (site, held) in data.chain(meta).filter(|it| it.0.liveness().is_active()) {
         let peer =
             held.first().map(|id| Peer { kind: site.kind, addr: site.addr.into(), partition: *id });
-        zones.entry((site.kind, site.media, site.zone)).or_default().extend(peer);
+        zones.entry((site.pool, site.zone)).or_default().extend(peer);
     }
-    for ((kind, media, zone), peers) in std::mem::take(&mut zones) {
+    for ((pool, zone), peers) in std::mem::take(&mut zones) {
         zones
-            .entry((kind, media, if peers.len() < GROUP_MIN { "" } else { zone }))
+            .entry((pool, if peers.len() < GROUP_MIN { "" } else { zone }))
             .or_default()
             .extend(peers);
     }

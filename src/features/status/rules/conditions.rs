@@ -129,7 +129,7 @@ pub fn observe(
         add(Unavailable, &volume.name);
     }
     for it in Verdict::of_full(cluster) {
-        add(ZoneFull, &format!("{} {}", it.zone, it.kind.word()));
+        add(ZoneFull, &format!("{} {}", it.zone, it.pool.kind().word()));
     }
     for mark in reports.slow().current() {
         add(Slow, &mark.device);

@@ -3,7 +3,7 @@
 use super::work::{Work, WorkState, bytes_moved, copied_and_left};
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, Ending, PartitionKind};
-use crate::plan::autopilot::Drains;
+use crate::plan::autopilot::Targets;
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::reports::sum;
 use crate::plan::moves::disks::{has_failed, is_stuck, leavers};
@@ -207,7 +207,7 @@ pub(super) fn of_meta_node(cluster: &Cluster<'_>, addr: &str) -> Option<Work> {
         work.note = why;
     }
     if meta::goals(state).contains(addr) {
-        let round = meta::round(cluster, &mut Drains::new(cluster), addr);
+        let round = meta::round(cluster, &mut Targets::new(cluster), addr);
         let mut waits = round.into_iter().filter_map(|(id, target)| Some((id, target.err()?)));
         if let Some((id, reason)) = waits.find(|(_, reason)| *reason != Reason::CopyLimit) {
             work.note = format!("partition {id}: {reason}");

@@ -142,7 +142,7 @@ impl NodeRow {
             (!faults_on(cluster, node).is_empty(), "broken disk"),
             (report.reserved_bytes() > 0, "space reserved"),
         ]);
-        let media = node.effective_media_type(cluster.rules.legacy_media_type);
+        let media = cluster.pool_of(node).media();
         Self {
             node_set: node.node_set_id.0,
             media: if media.is_valid() { media.text().to_string() } else { String::new() },

@@ -9,7 +9,7 @@ use crate::master::moves::meta::{
 };
 use crate::master::moves::requests::Requests;
 use crate::model::{Actor, EmptyNode, Key, PartitionKind};
-use crate::plan::autopilot::{Drains, Refusal};
+use crate::plan::autopilot::{Refusal, Targets};
 use crate::plan::moves::ASK_AGAIN_AFTER;
 use crate::plan::moves::drain::meta::{self as drain, Known, Step};
 use crate::plan::moves::meta::allowed::unknown;
@@ -45,13 +45,13 @@ impl MetaNodeDecommission {
 }
 
 /// The planner's node for each move that names none. All start at once.
-fn targets(master: &Master, moves: &[MetaMove]) -> Vec<Option<Result<String, ApiError>>> {
+fn planned_targets(master: &Master, moves: &[MetaMove]) -> Vec<Option<Result<String, ApiError>>> {
     let (moment, reports) = (master.moment(), master.reports());
     let cluster = moment.view(&reports);
-    let mut drains = Drains::without_budgets(&cluster);
+    let mut targets = Targets::without_budgets(&cluster);
     let mut target = |it: &MetaMove| {
         let mp = moment.state.meta_partitions.get(&it.partition).filter(|_| it.to.is_empty())?;
-        match drain::target(&cluster, &mut drains, mp, (&it.from, &[])) {
+        match drain::target(&cluster, &mut targets, mp, (&it.from, &[])) {
             Ok(to) => Some(Ok(to)),
             Err(Refusal::NoTarget(why)) => Some(Err(why)),
             Err(Refusal::Busy) => None,
@@ -107,7 +107,7 @@ pub async fn migrate_meta_node(
             Ok(leavers)
         })
         .await?;
-    let moves = leavers.moves.iter().zip(targets(master, &leavers.moves));
+    let moves = leavers.moves.iter().zip(planned_targets(master, &leavers.moves));
     let moved =
         join_all(moves.map(|(it, to)| migrate_meta_replica_to(master, actor, it, to))).await;
     if let Some(why) = moved.into_iter().find_map(Result::err) {
@@ -165,7 +165,7 @@ pub fn preview_meta_node(
         }],
         None => preview_meta_moves(master, std::slice::from_ref(it)),
     };
-    Ok(moves.iter().zip(targets(master, &moves)).flat_map(preview).collect())
+    Ok(moves.iter().zip(planned_targets(master, &moves)).flat_map(preview).collect())
 }
 
 /// Removes a meta node that holds nothing. False: it holds something, or is still needed.

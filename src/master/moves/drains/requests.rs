@@ -9,7 +9,7 @@ use crate::model::cubefs::balance::status;
 use crate::model::{
     Actor, BalancePlan, DecommissionDisk, EmptyNode, IgnoredPartition, Key, PartitionKind,
 };
-use crate::plan::autopilot::Drains;
+use crate::plan::autopilot::Targets;
 use crate::plan::moves::drain::{disk, meta};
 use crate::plan::moves::precedence::Rank;
 use crate::state::Txn;
@@ -72,7 +72,7 @@ impl Requests<'_> {
         }
         let requests = Requests { actor: &Actor::MetaDrain, ..*self };
         let mut started = Vec::new();
-        for (partition, target) in meta::round(cluster, &mut Drains::new(cluster), addr) {
+        for (partition, target) in meta::round(cluster, &mut Targets::new(cluster), addr) {
             let to = target.ok().and_then(|to| state.peer(PartitionKind::Meta, &to));
             let request = MetaMove { partition, from: addr.to_owned(), to: String::new() };
             match to.map(|to| requests.migrate_meta(txn, &request, &to).map(|_| to.addr)) {

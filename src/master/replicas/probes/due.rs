@@ -3,7 +3,7 @@
 use super::is_at_ease;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::model::Members;
-use crate::model::{InternedList, PartitionKey, PartitionKind};
+use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::integrity::overdue;
 use crate::plan::volumes::partition::Partition;

@@ -14,6 +14,7 @@ use crate::cluster::liveness::Liveness;
 use crate::cluster::settings::Rules;
 use crate::go::List;
 use crate::limits::{DATA_NODE_RESERVED, NODE_LOADS_WITHIN, NODE_TIMEOUT};
+use crate::model::InPool;
 use crate::model::cubefs::topology::zone_or_default;
 use crate::model::{
     DataNode, DataPartition, DecommissionStatus, InternedList, PartitionKind, PartitionStatus,
@@ -138,7 +139,7 @@ fn media_fits(state: &State, rules: &Rules, node: &DataNode, zone: &str) -> bool
     let Some(zone) = state.zones.get(zone) else { return true };
     let (theirs, ours) = (
         zone.effective_media_type(rules.legacy_media_type),
-        node.effective_media_type(rules.legacy_media_type),
+        node.pool(rules.legacy_media_type).media(),
     );
     !theirs.is_valid() || theirs == ours
 }

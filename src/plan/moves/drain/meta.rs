@@ -7,7 +7,7 @@
 pub mod plan;
 
 use super::{generation, has_gaps, stopped_moves};
-use crate::autopilot::{Drains, Refusal};
+use crate::autopilot::{Refusal, Targets};
 use crate::cluster::Cluster;
 use crate::cluster::capability::may_copy;
 use crate::ids::{PartitionId, Term};
@@ -15,7 +15,6 @@ use crate::model::cubefs::balance::status;
 use crate::model::{BalancePlan, EmptyNode, Ending, FailedAttempt, MetaPartition, PartitionKind};
 use crate::moves::meta::allowed;
 use crate::moves::waits::Reason;
-use crate::placement::Selectors;
 use crate::placement::eligibility::{Chooser, NewReplica};
 use crate::state::State;
 use crate::volumes::meta_partition::leader;
@@ -84,7 +83,7 @@ pub fn goals(state: &State) -> BTreeSet<&str> {
 /// For each replica that is still to leave the node, and has no move: its target, or what it waits for.
 pub fn round(
     cluster: &Cluster<'_>,
-    drains: &mut Drains<'_>,
+    targets: &mut Targets<'_>,
     addr: &str,
 ) -> Vec<(PartitionId, Result<String, Reason>)> {
     let state = cluster.state;
@@ -95,7 +94,7 @@ pub fn round(
     });
     let mut decide = |mp: &MetaPartition| {
         may_leave(cluster, mp, addr)?;
-        target(cluster, drains, mp, (addr, &[])).map_err(|why| match why {
+        target(cluster, targets, mp, (addr, &[])).map_err(|why| match why {
             Refusal::Busy => Reason::CopyLimit,
             Refusal::NoTarget(why) => Reason::NoTarget { why: why.to_string() },
         })
@@ -134,19 +133,19 @@ fn may_leave(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result<()
 /// None can take it now.
 pub fn target(
     cluster: &Cluster<'_>,
-    drains: &mut Drains<'_>,
+    targets: &mut Targets<'_>,
     mp: &MetaPartition,
     (from, failed): (&str, &[FailedAttempt]),
 ) -> Result<String, Refusal> {
     let key = (PartitionKind::Meta, mp.partition_id);
-    let planned = drains.target(key, NewReplica::meta(cluster, Chooser::Drain, mp, from), failed);
-    let to = planned.unwrap_or_else(|| {
-        let selectors = &mut Selectors::default();
-        let found =
-            crate::moves::meta::target::choose(cluster, selectors, mp, (from, None), &mut || 0);
-        found.map(|it| it.addr).map_err(Refusal::NoTarget)
+    let replica = NewReplica::meta(cluster, Chooser::Drain, mp, from);
+    let to = targets.for_drain(key, replica, failed).map_err(|refusal| match refusal {
+        Refusal::NoTarget(why) => {
+            Refusal::NoTarget(may_copy(cluster, mp, from).err().unwrap_or(why))
+        }
+        Refusal::Busy => Refusal::Busy,
     })?;
-    drains.take(key);
+    targets.take(key);
     Ok(to)
 }
 

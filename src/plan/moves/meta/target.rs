@@ -2,38 +2,39 @@
 
 use super::allowed;
 use super::size::MetaSizes;
-use crate::autopilot::{Drains, Refusal};
+use crate::autopilot::{Refusal, Targets};
 use crate::cluster::Cluster;
 use crate::cluster::capability::may_copy;
-use crate::model::{MetaPartition, Move, PartitionKind};
+use crate::model::{FailedAttempt, MetaPartition, Move, PartitionKind};
 use crate::moves::waits::Reason;
 use crate::moves::{MoveChange, drain};
+use crate::placement::Selectors;
 use crate::placement::eligibility::{Chooser, NewReplica, Room};
-use crate::placement::{self, Random, Selectors, meta_target_for};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 
-/// The first change of a queued move, which follows a failed attempt. In a drain the planner chooses its target.
+/// The first change of a queued move, which follows a failed attempt.
 ///
 /// # Errors
 /// It stays in the queue.
 pub fn admit(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,
-    drains: &mut Drains<'_>,
+    targets: &mut Targets<'_>,
     mp: &MetaPartition,
     mv: &Move,
-    random: &mut Random<'_>,
 ) -> Result<MoveChange, Reason> {
     let named = match mv.to_given {
         true => Ok(Some(mv.to.addr.clone())),
         false if drain::meta::is_active(cluster.state, &mv.from) => {
-            drain::meta::target(cluster, drains, mp, (&mv.from, &mv.attempts)).map(Some)
+            drain::meta::target(cluster, targets, mp, (&mv.from, &mv.attempts)).map(Some)
         }
         false => Ok(None),
     };
     let to = match named {
-        Ok(named) => choose(cluster, selectors, mp, (&mv.from, named.as_deref()), random),
+        Ok(named) => {
+            choose(cluster, selectors, targets, mp, (&mv.from, named.as_deref()), &mv.attempts)
+        }
         Err(Refusal::NoTarget(why)) => Err(why),
         Err(Refusal::Busy) => return Err(Reason::CopyLimit),
     };
@@ -50,9 +51,10 @@ pub fn admit(
 pub fn choose(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,
+    targets: &mut Targets<'_>,
     mp: &MetaPartition,
     (from, given): (&str, Option<&str>),
-    random: &mut Random<'_>,
+    failed: &[FailedAttempt],
 ) -> Result<Peer, ApiError> {
     may_copy(cluster, mp, from)?;
     let sizes = MetaSizes::default();
@@ -67,8 +69,11 @@ pub fn choose(
             to.to_owned()
         }
         None => {
-            let step = placement::Move { from, to_set: None, avoid: &[] };
-            meta_target_for(cluster, selectors, (mp, &replica(Chooser::Drain)), step, random)?
+            let key = (PartitionKind::Meta, mp.partition_id);
+            let to = targets.for_request(key, replica(Chooser::Drain), failed)?;
+            targets.take(key);
+            selectors.count(PartitionKind::Meta, &to);
+            to
         }
     };
     cluster.state.peer(PartitionKind::Meta, &to).ok_or_else(|| allowed::unknown(&to))

@@ -7,16 +7,16 @@ use crate::cluster::{Cluster, broken};
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::integrity::copies::is_condemned;
 use crate::model::{
-    DataNode, DataPartition, Duty, MediaType, MetaNode, MetaPartition, PartitionKind, Volume,
+    DataNode, DataPartition, Duty, MetaNode, MetaPartition, PartitionKind, Pool, Volume,
 };
 use crate::moves::meta::size::MetaSizes;
 use crate::moves::room::{Incoming, size_of};
 use crate::placement::racks::{Rack, RackLevel, name_or_default};
-use crate::placement::{ZoneMap, machine};
+use crate::placement::{ZoneMap, domain, machine};
 use crate::volumes::partition::{Partition, is_lost, leader, life};
 
 /// A storage node, and where it stands.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub struct Site<'a> {
     pub kind: PartitionKind,
     pub id: NodeId,
@@ -25,18 +25,15 @@ pub struct Site<'a> {
     pub set: NodeSetId,
     /// `None` while racks do not matter.
     pub rack: Option<Rack<'a>>,
-    pub media: MediaType,
+    pub pool: Pool,
     pub facts: Facts<'a>,
 }
 
 /// The record of a node, its last report, and its liveness.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub enum Facts<'a> {
     Data(&'a DataNode, &'a DataNodeReport, Liveness),
     Meta(&'a MetaNode, &'a MetaNodeReport, Liveness),
-    /// A preview has added the node.
-    #[default]
-    Imagined,
 }
 
 impl<'a> Site<'a> {
@@ -62,7 +59,7 @@ impl<'a> Site<'a> {
             zone,
             set: node.node_set_id,
             rack: rack(cluster, zone, &node.rack),
-            media: node.effective_media_type(cluster.rules.legacy_media_type),
+            pool: cluster.pool_of(node),
             facts: Facts::Data(node, report, liveness),
         }
     }
@@ -77,7 +74,7 @@ impl<'a> Site<'a> {
             zone,
             set: node.node_set_id,
             rack: rack(cluster, zone, &node.rack),
-            media: MediaType::UNSPECIFIED,
+            pool: cluster.pool_of(node),
             facts: Facts::Meta(node, report, liveness),
         }
     }
@@ -85,7 +82,6 @@ impl<'a> Site<'a> {
     pub fn liveness(&self) -> Liveness {
         match self.facts {
             Facts::Data(.., liveness) | Facts::Meta(.., liveness) => liveness,
-            Facts::Imagined => Liveness::Active,
         }
     }
 
@@ -94,7 +90,6 @@ impl<'a> Site<'a> {
         match self.facts {
             Facts::Data(_, report, _) => report.net_space(),
             Facts::Meta(_, report, _) => (report.used, report.total),
-            Facts::Imagined => (0, 0),
         }
     }
 
@@ -127,6 +122,8 @@ pub enum Chooser {
 pub enum Room<'a> {
     Data(&'a Incoming, u64),
     Meta(&'a MetaSizes, &'a MetaPartition),
+    /// A balance plan has reserved memory itself.
+    Planned(&'a dyn Fn(&Site<'_>) -> bool),
 }
 
 /// A replica that needs a node. The default is the first one of any new partition.
@@ -136,9 +133,13 @@ pub struct NewReplica<'a> {
     pub volume: Option<&'a Volume>,
     /// `None` for a new partition.
     pub partition: Option<PartitionId>,
-    pub media: MediaType,
+    pub pool: Pool,
     /// The node whose replica it replaces.
     pub from: Option<Site<'a>>,
+    /// That node does not get the replica back, even after the old one has left.
+    pub avoids_source: bool,
+    /// The request has named a node set.
+    pub set: Option<NodeSetId>,
     /// The nodes of the partition's other replicas, including those that are only chosen so far.
     pub staying: Vec<Site<'a>>,
     /// It replaces no working replica, so any node is better than none.
@@ -161,7 +162,7 @@ impl<'a> NewReplica<'a> {
         let it = Self::of(cluster, chooser, dp, from);
         Self {
             volume: cluster.state.volumes.get(&dp.vol_id).map(|it| &**it),
-            media: dp.effective_media_type(cluster.rules.legacy_media_type),
+            pool: cluster.pool_of(dp),
             is_repair: it.is_repair || is_broken(),
             ..it
         }
@@ -176,7 +177,12 @@ impl<'a> NewReplica<'a> {
             && leader(cluster, mp).is_none()
             && cluster.heard_meta_node(from).1.is_active()
             && !is_lost(cluster, mp, from);
-        Self { volume, is_repair: it.is_repair && !is_only_leaderless, ..it }
+        Self {
+            volume,
+            pool: cluster.pool_of(mp),
+            is_repair: it.is_repair && !is_only_leaderless,
+            ..it
+        }
     }
 
     fn of<P: Partition>(
@@ -203,6 +209,18 @@ impl<'a> NewReplica<'a> {
         let may_help =
             cluster.rules.several_replicas_per_machine && cluster.state.has_shared_machine();
         may_help.then(|| Self { may_share_machine: true, ..self.clone() })
+    }
+
+    /// The node near which it belongs.
+    pub(crate) fn home(&self) -> Option<&Site<'a>> {
+        self.from.as_ref().or(self.staying.first())
+    }
+
+    /// The only node set that may take it: the requested one, or the one that a fault domain has chosen.
+    pub(crate) fn required_set(&self, cluster: &Cluster<'_>) -> Option<NodeSetId> {
+        let is_in_domain = self.partition.is_some()
+            && self.volume.is_some_and(|it| domain::is_used_by(cluster, it));
+        self.set.or(self.home().filter(|_| is_in_domain).map(|it| it.set))
     }
 
     /// Another replica is on the machine of this node.

@@ -1,7 +1,10 @@
 use super::*;
+use crate::autopilot::Targets;
+use crate::model::MediaType;
+use crate::model::Pool;
 use crate::model::{Leftover, MetaNode, Volume};
 use crate::moves::meta::target;
-use crate::placement::{Demand, Selectors, choose};
+use crate::placement::{Policy, Selectors, choose};
 use crate::world::{World, data_addr, meta_addr, random};
 
 #[test]
@@ -13,7 +16,8 @@ fn only_a_repair_leaves_the_zone_of_its_volume() {
     let (mp, from) = (world.meta_partition(&volume, 1, 0, 100), meta_addr(1, 1));
     world.hear_meta_partitions(&[&mp], 1);
     let finds = |world: &World| {
-        target::choose(&world.view(), &mut Selectors::default(), &mp, (&from, None), &mut random(1))
+        let (cluster, selectors) = (world.view(), &mut Selectors::default());
+        target::choose(&cluster, selectors, &mut Targets::new(&cluster), &mp, (&from, None), &[])
             .is_ok()
     };
     assert!(!finds(&world));
@@ -75,8 +79,10 @@ fn a_new_data_partition_shares_machines_only_if_it_must_and_may() {
             let mut world = on_machines(machines);
             world.rules.several_replicas_per_machine = is_allowed;
             let volume = world.volume(1);
-            let (demand, mut selectors) =
-                (Demand::data(&world.view(), &volume, MediaType::SSD), Selectors::default());
+            let (demand, mut selectors) = (
+                Policy::of(&world.view(), &volume, Pool::Data(MediaType::SSD)),
+                Selectors::default(),
+            );
             for seed in 0..8 {
                 let chosen = choose(&world.view(), &mut selectors, &demand, &mut random(seed));
                 let found =
@@ -93,13 +99,37 @@ fn a_new_data_partition_shares_machines_only_if_it_must_and_may() {
 
 #[test]
 fn a_new_host_is_refused_only_for_a_machine_that_it_would_share_itself() {
-    let mut world = World::new();
+    let mut world = World::one_zone(1);
     world.rules.several_replicas_per_machine = false;
-    let site = |addr| Site { addr, ..Site::default() };
+    world.hear_all();
+    let view = world.view();
+    let site =
+        |addr| Site { addr, ..Site::of(&view, PartitionKind::Data, &data_addr(1, 1)).unwrap() };
     let replica = NewReplica {
         staying: vec![site("10.0.0.1:17310"), site("10.0.0.1:17311")],
+        pool: Pool::Data(MediaType::SSD),
         ..NewReplica::default()
     };
     let may_take = |addr| replica.on(&world.view(), &site(addr)).passes(OF_REPLICAS);
     assert!(may_take("10.0.0.2:17310") && !may_take("10.0.0.1:17312"));
+}
+
+#[test]
+fn an_unheard_node_is_a_last_resort_unless_its_record_forbids_it() {
+    let (mut world, addr) = (World::one_zone(3), data_addr(1, 1));
+    world.new_leader();
+    let verdict = |world: &World| {
+        let cluster = world.view();
+        let node = Site::of(&cluster, PartitionKind::Data, &addr).unwrap();
+        NewReplica::default().on(&cluster, &node).verdict(&[])
+    };
+    assert_eq!(verdict(&world), LastResort);
+    let edits: [fn(&mut DataNode); 2] = [|it| it.rd_only = true, |it| it.to_be_offline = true];
+    for edit in edits {
+        let mut world = world.clone();
+        world.edit_data_node(&addr, edit);
+        assert_eq!(verdict(&world), Binding);
+    }
+    world.pass(600);
+    assert_eq!(verdict(&world), Binding);
 }

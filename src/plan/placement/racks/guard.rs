@@ -3,8 +3,9 @@
 use super::RackLevel;
 use crate::cluster::Cluster;
 use crate::ids::Index;
+use crate::model::Pool;
 use crate::model::{ClusterValue, MediaType};
-use crate::placement::{Demand, Selectors, choose};
+use crate::placement::{Policy, Selectors, choose};
 use crate::state::Txn;
 use crate::wire::reply::{ApiError, quoted};
 
@@ -24,23 +25,24 @@ pub fn check(before: &Cluster<'_>, change: impl FnOnce(&mut Txn<'_>)) -> Result<
                 volume.vol_storage_class == it.storage_class()
                     || volume.allowed_storage_class.contains(&it.storage_class())
             });
-        for demand in
-            media.map(|it| Demand::data(before, volume, it)).chain([Demand::meta(before, volume)])
+        for policy in media
+            .map(|it| Policy::of(before, volume, Pool::Data(it)))
+            .chain([Policy::of(before, volume, Pool::Meta)])
         {
             let fits = |it: &Cluster<'_>| {
-                choose(it, &mut Selectors::default(), &demand, &mut || 0).is_ok()
+                choose(it, &mut Selectors::default(), &policy, &mut || 0).is_ok()
             };
-            if tried.contains(&demand) {
+            if tried.contains(&policy) {
                 continue;
             } else if fits(before) && !fits(&after) {
                 let name = quoted(&volume.name);
-                let kind = demand.kind.word();
+                let kind = policy.pool.kind().word();
                 return Err(ApiError::param(format!(
                     "at rack level 2, volume {name} would get no new {kind} partitions"
                 ))
                 .more("its node sets have too few racks with a writable node"));
             }
-            tried.push(demand);
+            tried.push(policy);
         }
     }
     Ok(())

@@ -1,7 +1,8 @@
 use super::*;
+use crate::model::Pool;
 use crate::model::{ClusterValue, Damage, DataPartition, Finding, MediaType, ReplicaDisk};
 use crate::placement::eligibility::{Chooser, NewReplica, Site};
-use crate::placement::{Demand, Move, Selectors, choose, data_target, distinct};
+use crate::placement::{Policy, Selectors, choose, distinct};
 use crate::wire::reply::ApiError;
 use crate::wire::report::BadDiskStat;
 use crate::world::{World, data_addr, data_heartbeat, data_report, random};
@@ -15,13 +16,6 @@ fn racked(racks: &str, level: u8) -> World {
     world.put(ClusterValue::new("test", 0));
     world.rack(&racks.replace(' ', ""), level);
     world
-}
-
-/// The node that a drain of `from` chooses.
-fn drained_to(world: &World, dp: &DataPartition, from: &str) -> Result<String, ApiError> {
-    let volume = &*world.state.volumes[&dp.vol_id];
-    let step = Move { from, to_set: None, avoid: &[] };
-    data_target(&world.view(), &mut Selectors::default(), dp, Some(volume), step, &mut random(1))
 }
 
 fn check_target(
@@ -50,7 +44,7 @@ fn a_new_partition_gets_as_many_racks_as_its_level_demands() {
     ] {
         let (mut world, mut selectors) = (racked(racks, level), Selectors::default());
         let volume = world.volume(1);
-        let demand = Demand::data(&world.view(), &volume, MediaType::SSD);
+        let demand = Policy::of(&world.view(), &volume, Pool::Data(MediaType::SSD));
         let spans = (0..20).map(|seed| {
             let hosts =
                 choose(&world.view(), &mut selectors, &demand, &mut random(seed)).ok()?.hosts;
@@ -78,7 +72,7 @@ fn at_the_strong_level_only_a_repair_joins_the_rack_of_another_replica() {
             world.pass(600);
             world.hear_all_but(&from);
         }
-        let found = drained_to(&world, &partition, &from);
+        let found = world.target_of(&partition, &from, None);
         assert_eq!(found.ok(), target.map(|n| data_addr(1, n)), "{racks} at level {level}");
         assert_eq!(
             check_target(&world.view(), &partition, &from, &data_addr(1, 4)).is_ok(),
@@ -99,7 +93,7 @@ fn a_drain_that_leaves_its_node_set_keeps_its_racks() {
     let (mut world, from) = (racked("abc bcbca", 1), data_addr(1, 1));
     let volume = world.volume(1);
     let partition = world.data_partition(&volume, 1);
-    assert_eq!(drained_to(&world, &partition, &from), Ok(data_addr(2, 5)));
+    assert_eq!(world.target_of(&partition, &from, None), Ok(data_addr(2, 5)));
 }
 
 #[test]

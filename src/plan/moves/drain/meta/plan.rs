@@ -3,7 +3,7 @@
 //! Its destinations are a forecast until a move begins.
 
 use super::target;
-use crate::autopilot::{Drains, Refusal};
+use crate::autopilot::{Refusal, Targets};
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::model::cubefs::balance::{kind, status};
@@ -16,10 +16,10 @@ use crate::state::State;
 
 /// A plan for all replicas of the node. An entry without a destination says why.
 pub fn draft(cluster: &Cluster<'_>, addr: &str) -> BalancePlan {
-    let (mut drains, sizes) = (Drains::without_budgets(cluster), MetaSizes::default());
+    let (mut targets, sizes) = (Targets::without_budgets(cluster), MetaSizes::default());
     let entries = cluster.state.meta_partitions_on(addr).map(|mp| {
         let mut entry = entry(cluster, &sizes, mp, addr);
-        match target(cluster, &mut drains, mp, (addr, &[])) {
+        match target(cluster, &mut targets, mp, (addr, &[])) {
             Ok(to) => entry.moves.iter_mut().for_each(|it| direct(cluster.state, it, &to)),
             Err(Refusal::NoTarget(why)) => entry.msg = why.to_string(),
             Err(Refusal::Busy) => unreachable!("a draft has no budgets"),
@@ -130,13 +130,16 @@ pub fn followed(
     }
 }
 
-fn follow(state: &State, id: PartitionId, it: &mut ReplicaBalance, begun: Option<&str>) {
+/// Brings the status of one goal up to date. `begun`: the target of a move that is committed with it.
+pub fn follow(state: &State, id: PartitionId, it: &mut ReplicaBalance, begun: Option<&str>) {
     let key = (PartitionKind::Meta, id);
     let in_flight = state.moves.get(&key).filter(|mv| mv.from == it.source);
     let is_there = state.meta_partitions.get(&id).is_some_and(|mp| mp.has_host(&it.source));
     let stopped = || {
         let last = state.past_moves.values().rfind(|past| (past.kind, past.partition) == key)?;
-        (last.last.actor == Actor::MetaDrain && last.ending != Ending::Done).then(|| failure(last))
+        (matches!(last.last.actor, Actor::MetaDrain | Actor::MetaBalance)
+            && last.ending != Ending::Done)
+            .then(|| failure(last))
     };
     let (status, msg) = match (begun.or(in_flight.map(|mv| mv.to.addr.as_str())), &*it.status) {
         (Some(to), _) => {
@@ -145,7 +148,7 @@ fn follow(state: &State, id: PartitionId, it: &mut ReplicaBalance, begun: Option
         }
         _ if !is_there => (status::DONE, None),
         (None, status::ERROR) => return,
-        // Another release sets this status before it starts the move.
+        // Go masters and 1.0.0 set this status before it starts the move.
         (None, status::RUNNING) => {
             stopped().map_or((status::INIT, None), |why| (status::ERROR, Some(why)))
         }

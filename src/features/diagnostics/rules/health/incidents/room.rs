@@ -36,7 +36,8 @@ impl Triage<'_> {
             let zones = BTreeSet::from_iter(
                 cluster.nodes().filter(|it| all.iter().any(|addr| *addr == it.1)).map(|it| it.2),
             );
-            let pools = verdicts.iter().filter(|it| it.kind == kind && zones.contains(&*it.zone));
+            let pools =
+                verdicts.iter().filter(|it| it.pool.kind() == kind && zones.contains(&*it.zone));
             let full = Vec::from_iter(pools);
             let incident = self.tell_room(kind, CODES[worst], &nodes[worst], &full);
             self.add(CODES[worst], incident, |code, case| match code {
