@@ -230,8 +230,14 @@ fn partitions(
     found: &Found,
     maintained: &Maintained<'_>,
 ) -> [Option<Symptom>; 3] {
-    let (mut dead, mut leaderless, mut short) =
-        (Cases::default(), Cases::default(), Cases::default());
+    // There may be a million, which a growing list would copy again and again.
+    let room_for = |trouble: Trouble| {
+        let all = found.values().flat_map(|findings| &findings.troubled);
+        Cases::with_capacity(all.filter(|it| it.trouble == trouble).count())
+    };
+    let mut dead = room_for(Trouble::NoMajority);
+    let mut leaderless = room_for(Trouble::NoLeader);
+    let mut short = room_for(Trouble::Short);
     let mut under_way = 0;
     // A volume may have been removed since the last check.
     for ((kind, volume), findings) in

@@ -126,6 +126,10 @@ impl Cases {
         Self(Vec::from_iter(cases))
     }
 
+    pub fn with_capacity(cases: usize) -> Self {
+        Self(Vec::with_capacity(cases))
+    }
+
     pub fn add(&mut self, case: Case) {
         self.0.push(case);
     }
