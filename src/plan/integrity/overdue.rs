@@ -6,9 +6,12 @@
 //! can lose the same overwrites, and then agree on stale bytes.
 
 use crate::ids::PartitionId;
+use crate::model::DataPartition;
+use crate::model::own::overdue::Restart;
 use crate::model::own::overdue::{Cause, Due};
 use crate::model::{Ending, Overdue, PartitionKind, PastMove};
 use crate::state::State;
+use crate::volumes::partition::Partition;
 use std::collections::BTreeSet;
 
 /// A write is on disk after this time, and a failure is noticed.
@@ -104,6 +107,27 @@ pub(crate) fn has_copied(past: &PastMove) -> bool {
     past.kind == PartitionKind::Data
         && !past.last.to.addr.is_empty()
         && (past.ending == Ending::Done || past.last.transfer.evidence.is_some())
+}
+
+/// All other hosts may have lost the end of the log together, so this one can have entries that they lack.
+/// A copy that has been added since, or has replaced one of them, has its log from them.
+pub fn may_have_forked(state: &State, dp: &DataPartition, host: &str) -> bool {
+    let others = || dp.hosts.iter().filter(|it| *it != host);
+    let is_later_copy = |host: &String, restart: &Restart| {
+        let ended = state.past_moves.values().filter(|it| Some(it.ended) > restart.at_risk_since);
+        let moves = ended.map(|it| &it.last).chain(state.moves.get(&dp.key()).map(|it| &**it));
+        let mut copies =
+            moves.filter(|mv| (mv.kind, mv.partition) == dp.key() && mv.to.addr == *host);
+        copies.any(|mv| {
+            mv.from.is_empty() || dp.has_host(&mv.from) || restart.nodes.contains(&mv.from)
+        })
+    };
+    let has_others = |restart: &Restart| {
+        others().any(|it| restart.nodes.contains(it))
+            && others().all(|it| restart.nodes.contains(it) || is_later_copy(it, restart))
+    };
+    let restarts = state.scrubber().overdue.restarts(dp.partition_id);
+    restarts.filter(|it| it.is_observed).any(has_others)
 }
 
 #[cfg(test)]

@@ -109,7 +109,8 @@ pub(super) async fn check_crcs(
 
 /// Checks one partition whose time has come.
 pub(super) async fn check_due(master: &Master) {
-    let (known, now) = (master.state().scrubber().corrupt.clone(), master.env.now().0);
+    let (state, now) = (master.state(), master.env.now().0);
+    let known = &state.scrubber().corrupt;
     let id = {
         let Memory { suspects, checked } = &mut master.live().features.scrubber.corrupt;
         checked.retain(|id, _| known.0.contains_key(id) || suspects.0.contains_key(id));

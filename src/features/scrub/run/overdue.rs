@@ -107,7 +107,8 @@ pub(super) fn is_disputed(state: &State, overdue: &Overdue, dp: &DataPartition) 
 
 /// One turn.
 pub(super) async fn work(master: &Master) {
-    let (env, overdue) = (&master.env, master.state().scrubber().overdue.clone());
+    let (env, at_start) = (&master.env, master.state());
+    let overdue = &at_start.scrubber().overdue;
     let last_restart = overdue.last_restart;
     let (mut pass, mut held) = {
         let candidates = overdue.candidates();

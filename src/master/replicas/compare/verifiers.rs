@@ -76,14 +76,14 @@ fn note(master: &Master, node: &str, outcome: Result<u64, &str>, backoff: Durati
 }
 
 async fn ask(master: &Master, order: Order) -> Option<Hashes> {
-    let (env, Reading { verifier_port, verifier_key, .. }) =
-        (&master.env, master.state().scrubber().reading.clone());
+    let (env, state) = (&master.env, master.state());
+    let Reading { verifier_port, verifier_key, .. } = &state.scrubber().reading;
     let (timeout, backoff) = match order.spans.is_empty() {
         true => (PING_TIMEOUT, Duration::ZERO),
         false => (verifier::TIMEOUT, BACKOFF),
     };
     let asked =
-        env.until(env.now() + timeout, verifier::ask(env, verifier_port, &verifier_key, &order));
+        env.until(env.now() + timeout, verifier::ask(env, *verifier_port, verifier_key, &order));
     let (outcome, backoff) =
         asked.await.map_or((Err("timeout".into()), backoff), |it| (it, Duration::ZERO));
     note(

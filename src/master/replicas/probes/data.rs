@@ -13,6 +13,7 @@ use crate::plan::cluster::capability::DIRECTED_START;
 use crate::plan::cluster::replica_life::Life;
 use crate::plan::cluster::stuck::{Response, Sign};
 use crate::plan::integrity::copies::{is_complete, unverified};
+use crate::plan::integrity::overdue::may_have_forked;
 use crate::plan::volumes::partition::{Partition, leader, reported_life};
 use crate::plan::volumes::volume::may_be_removed;
 use crate::state::State;
@@ -143,7 +144,7 @@ async fn find_expendable(master: &Master, id: PartitionId) {
         let is_explained = match stuck.sign {
             Sign::Stopped => overdue.has_restarted(id, host),
             // It has committed entries that the others have lost, so it accepts none of theirs.
-            Sign::Behind => stuck.lasts() >= BEHIND_FOR && overdue.were_others_down(dp, host, ""),
+            Sign::Behind => stuck.lasts() >= BEHIND_FOR && may_have_forked(&state, dp, host),
             Sign::CutOff | Sign::Forked => false,
         };
         let staying = Vec::from_iter(dp.hosts.iter().filter(is_staying).cloned());

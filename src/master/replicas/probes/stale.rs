@@ -14,7 +14,7 @@ use crate::model::{DataPartition, Overdue, Stale};
 use crate::mutants::mutant;
 use crate::plan::cluster::stuck::{Probed, Response, Sign, Stuck};
 use crate::plan::integrity::copies::may_hold_only_version;
-use crate::plan::integrity::overdue;
+use crate::plan::integrity::overdue::{self, may_have_forked};
 use crate::plan::moves::fence::is_needed_to_hide;
 use crate::plan::volumes::partition::Partition;
 use crate::state::State;
@@ -97,27 +97,6 @@ impl Staleness {
     }
 }
 
-/// All other hosts may have lost the end of the log together, so this one can have entries that they lack.
-/// A copy that has been added since, or has replaced one of them, has its log from them.
-fn may_have_forked(state: &State, dp: &DataPartition, host: &str) -> bool {
-    let others = || dp.hosts.iter().filter(|it| *it != host);
-    let is_later_copy = |host: &String, restart: &Restart| {
-        let ended = state.past_moves.values().filter(|it| Some(it.ended) > restart.at_risk_since);
-        let moves = ended.map(|it| &it.last).chain(state.moves.get(&dp.key()).map(|it| &**it));
-        let mut copies =
-            moves.filter(|mv| (mv.kind, mv.partition) == dp.key() && mv.to.addr == *host);
-        copies.any(|mv| {
-            mv.from.is_empty() || dp.has_host(&mv.from) || restart.nodes.contains(&mv.from)
-        })
-    };
-    let has_others = |restart: &Restart| {
-        others().any(|it| restart.nodes.contains(it))
-            && others().all(|it| restart.nodes.contains(it) || is_later_copy(it, restart))
-    };
-    let restarts = state.scrubber().overdue.restarts(dp.partition_id);
-    restarts.filter(|it| it.is_observed).any(has_others)
-}
-
 /// A replica whose log has forked gets a snapshot without data, as soon as the leader truncates its own log. It is
 /// then in step, and lacks all overwrites since the fork. Only the owed scrub can tell that it has missed none.
 fn may_have_skipped(state: &State, overdue: &Overdue, dp: &DataPartition, host: &str) -> bool {
@@ -128,7 +107,6 @@ fn may_have_skipped(state: &State, overdue: &Overdue, dp: &DataPartition, host: 
 /// Takes the lead from the hidden replicas that are in step.
 pub(super) async fn take_leads(master: &Master, term: Term) {
     let state = master.state();
-    let unproven = master.live().probes.staleness.unproven.clone();
     let take = |id| {
         let dp = state.data_partitions.get(&id);
         async move {
@@ -137,7 +115,7 @@ pub(super) async fn take_leads(master: &Master, term: Term) {
             }
         }
     };
-    stream::iter(unproven).for_each_concurrent(AT_A_TIME, take).await;
+    stream::iter(super::unproven(master)).for_each_concurrent(AT_A_TIME, take).await;
 }
 
 /// Takes in a probe that has found these hosts stale, and those in step.
