@@ -141,9 +141,14 @@ impl World {
     ) {
         let key = (P::KIND, record.id());
         let leader = leader(cluster, record).as_deref().unwrap_or_default().to_owned();
+        // Until its raft group has started, its nodes report its replicas as unavailable.
+        let created_at = record.reported(cluster.reports).and_then(|it| it.created_at);
+        let is_just_created =
+            created_at.is_some_and(|at| cluster.now < at + crate::limits::NODE_TIMEOUT);
         for (host, life) in lives(cluster, record) {
             let Some(node) = self.nodes.get_mut(host) else { continue };
-            let is_new = cluster.state.moves.get(&key).is_some_and(|mv| mv.to.addr == host);
+            let is_new = cluster.state.moves.get(&key).is_some_and(|mv| mv.to.addr == host)
+                || is_just_created;
             // A meta replica without a leader reports itself as unavailable.
             let may_be_there = node.link == Link::Down
                 || is_new
