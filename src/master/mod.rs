@@ -66,7 +66,7 @@ pub struct Master {
     pub followed: followed::Followed,
     pub clients: clients::Clients,
     pub(crate) node_releases: nodes::releases::Releases,
-    pub(crate) client_releases: nodes::releases::Releases,
+    pub(crate) client_releases: nodes::releases::Releases<nodes::releases::Client>,
     started: crate::env::Wall,
     pub moves: moves::Moves,
     pub(crate) comparisons: compare::Comparisons,

@@ -6,6 +6,7 @@ use super::pool::Pool;
 use crate::env::{Env, Stream};
 use crate::ids::PartitionId;
 use crate::limits;
+use crate::wire::node_error::NodeError;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::{Header, Packet};
 use crate::wire::request::Extent;
@@ -79,13 +80,10 @@ impl Reader {
             tries += 1;
             match code {
                 ResultCode::NOT_EXIST_ERR | ResultCode::ARG_MISMATCH_ERR => {
-                    // A deletion in progress gives the second text alone.
-                    self.has_vanished = ["restore from file", "extent does not exist"]
-                        .iter()
-                        .all(|it| text.contains(it));
+                    self.has_vanished = NodeError::ExtentVanished.is_in(&text);
                     return Err(ReadError::Missing);
                 }
-                _ if text.ends_with("EOF") => return Err(ReadError::Missing),
+                _ if NodeError::EndOfFile.is_in(&text) => return Err(ReadError::Missing),
                 _ if is_busy(code, &text) && tries < BUSY_TRIES => env.sleep(BUSY_PAUSE).await,
                 _ => return Err(ReadError::Failed(code.refusal_text(text.as_bytes()).to_string())),
             }
@@ -147,7 +145,7 @@ impl Reader {
 fn is_busy(code: ResultCode, text: &str) -> bool {
     [ResultCode::READ_REPAIR_EXTENT_AGAIN, ResultCode::LIMITED_IO_ERR, ResultCode::AGAIN]
         .contains(&code)
-        || text.contains("repair limit")
+        || NodeError::RepairLimit.is_in(text)
 }
 
 fn request(partition_id: PartitionId, req_id: i64, extent_id: u64, range: &Range<u64>) -> Packet {

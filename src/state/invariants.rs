@@ -13,10 +13,19 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{invariant}: {what}")]
 pub struct Violation {
-    /// Its number in sim/INVARIANTS.md.
-    pub invariant: &'static str,
+    pub invariant: Code,
     /// Where and how.
     pub what: String,
+}
+
+/// The number of an invariant in sim/INVARIANTS.md.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Code {
+    G1,
+    G2,
+    G3,
+    G4,
+    G6,
 }
 
 /// A predicate.
@@ -32,11 +41,7 @@ pub const ALWAYS: &[Invariant] = &[
     indexes_equal_recount,
 ];
 
-fn check(
-    invariant: &'static str,
-    holds: bool,
-    what: impl FnOnce() -> String,
-) -> Result<(), Violation> {
+fn check(invariant: Code, holds: bool, what: impl FnOnce() -> String) -> Result<(), Violation> {
     if holds { Ok(()) } else { Err(Violation { invariant, what: what() }) }
 }
 
@@ -61,7 +66,9 @@ pub fn counters_cover_ids(state: &State) -> Result<(), Violation> {
     ];
     used.into_iter().try_for_each(|(counter, id)| {
         let last = state.counter(counter);
-        check("G1", last >= id, || format!("{} is {last}, but ID {id} is in use", counter.key()))
+        check(Code::G1, last >= id, || {
+            format!("{} is {last}, but ID {id} is in use", counter.key())
+        })
     })
 }
 
@@ -80,7 +87,7 @@ pub fn references_hold(state: &State) -> Result<(), Violation> {
         .values()
         .map(|n| ("meta", &n.addr, n.node_set_id, n.effective_zone_name()));
     for (kind, addr, set, zone) in data.chain(meta) {
-        check("G2", set_in_zone(set, zone), || {
+        check(Code::G2, set_in_zone(set, zone), || {
             format!("{kind} node {addr} is in node set {set}, which is not in zone {zone}")
         })?;
     }
@@ -106,13 +113,13 @@ fn belongs(
 ) -> Result<(), Violation> {
     let named = state.volumes.get(&volume).is_some_and(|volume| volume.name == name);
     let kind_text = kind.word();
-    check("G2", named, || {
+    check(Code::G2, named, || {
         format!(
             "{kind_text} partition {id} belongs to volume {volume} {name:?}, which does not exist"
         )
     })?;
     let stray = hosts.iter().find(|host| state.peer(kind, host).is_none());
-    check("G2", stray.is_none(), || {
+    check(Code::G2, stray.is_none(), || {
         format!("{kind_text} partition {id} is on {stray:?}, which is not a {kind_text} node")
     })
 }
@@ -131,14 +138,14 @@ pub fn hosts_are_distinct(state: &State) -> Result<(), Violation> {
     for (kind, id, replicas, hosts, peers) in data.chain(meta) {
         let distinct: BTreeSet<&str> = hosts.iter().map(String::as_str).collect();
         let of_peers: BTreeSet<&str> = peers.iter().map(|peer: &Peer| peer.addr.as_str()).collect();
-        check("G3", distinct.len() == hosts.len(), || {
+        check(Code::G3, distinct.len() == hosts.len(), || {
             format!("{kind} partition {id} has a duplicate host: {hosts:?}")
         })?;
         let count = (1..=usize::from(replicas) + 1).contains(&hosts.len());
-        check("G3", count, || {
+        check(Code::G3, count, || {
             format!("{kind} partition {id} has {} hosts for {replicas} replicas", hosts.len())
         })?;
-        check("G3", distinct == of_peers && peers.len() == hosts.len(), || {
+        check(Code::G3, distinct == of_peers && peers.len() == hosts.len(), || {
             format!("{kind} partition {id} is on {hosts:?}, but its peers are {of_peers:?}")
         })?;
     }
@@ -166,25 +173,27 @@ pub fn meta_ranges_have_gaps_only_in(
         let mut before: Option<u64> = None;
         for partition in state.meta_partitions_of_volume(volume.id) {
             let at = format!("meta partition {} of volume {}", partition.partition_id, volume.name);
-            check("G4", partition.start <= partition.end, || {
+            check(Code::G4, partition.start <= partition.end, || {
                 format!("{at} ends at {} before it starts at {}", partition.end, partition.start)
             })?;
             match before {
                 // The partitions of a deleted volume go one after the other.
-                None => check("G4", partition.start == 0 || volume.is_deleted(), || {
+                None => check(Code::G4, partition.start == 0 || volume.is_deleted(), || {
                     format!("{at} is the first and starts at {}", partition.start)
                 })?,
                 Some(end) => {
                     let start = partition.start;
-                    check("G4", start > end && (start - end == 1 || is_cleaned(volume)), || {
-                        format!("{at} starts at {start}, but the previous one ends at {end}")
-                    })?
+                    check(
+                        Code::G4,
+                        start > end && (start - end == 1 || is_cleaned(volume)),
+                        || format!("{at} starts at {start}, but the previous one ends at {end}"),
+                    )?
                 }
             }
             before = Some(partition.end);
         }
         // A volume that is being created or deleted may have none.
-        check("G4", before.unwrap_or(INODE_MAX) == INODE_MAX, || {
+        check(Code::G4, before.unwrap_or(INODE_MAX) == INODE_MAX, || {
             format!("the last meta partition of volume {} ends at {before:?}", volume.name)
         })?;
     }
@@ -203,13 +212,13 @@ pub fn users_equal_recount(state: &State) -> Result<(), Violation> {
         let (volume, ids) =
             (&listed.volume, listed.user_ids.iter().map(String::as_str).collect::<BTreeSet<_>>());
         let counted = users.remove(&**volume).unwrap_or_default();
-        check("G6", ids == counted, || {
+        check(Code::G6, ids == counted, || {
             format!(
                 "volume {volume} lists the users {ids:?}, but the users with a policy for it are {counted:?}"
             )
         })?;
     }
-    check("G6", users.is_empty(), || {
+    check(Code::G6, users.is_empty(), || {
         format!("users have policies for volumes that list no users: {users:?}")
     })
 }
@@ -218,7 +227,7 @@ pub fn users_equal_recount(state: &State) -> Result<(), Violation> {
 pub fn keys_belong_to_users(state: &State) -> Result<(), Violation> {
     state.access_keys.values().try_for_each(|key| {
         let user = state.users.get(&key.user_id);
-        check("G6", user.is_some_and(|user| user.access_key == key.access_key), || {
+        check(Code::G6, user.is_some_and(|user| user.access_key == key.access_key), || {
             format!("a former access key of user {} is still stored", key.user_id)
         })
     })
@@ -226,7 +235,7 @@ pub fn keys_belong_to_users(state: &State) -> Result<(), Violation> {
 
 /// G6: every index and the digest are what a recount from scratch gives.
 pub fn indexes_equal_recount(state: &State) -> Result<(), Violation> {
-    state.recount().map_err(|what| Violation { invariant: "G6", what })
+    state.recount().map_err(|what| Violation { invariant: Code::G6, what })
 }
 
 #[cfg(test)]
@@ -342,45 +351,45 @@ mod tests {
 
     #[test]
     fn a_counter_behind_an_id_is_found() {
-        assert_breaks(counters_cover_ids, "G1", "#max_common_id is 8, but ID 9", |txn| {
+        assert_breaks(counters_cover_ids, Code::G1, "#max_common_id is 8, but ID 9", |txn| {
             txn.put(NodeSet::new(NodeSetId(9), 18, "z"))
         });
-        assert_breaks(counters_cover_ids, "G1", "#quota_id is 0, but ID 1", |txn| {
+        assert_breaks(counters_cover_ids, Code::G1, "#quota_id is 0, but ID 1", |txn| {
             txn.put(Quota { quota_id: 1, volume: VolumeId(8), ..Quota::default() })
         });
     }
 
     #[test]
     fn a_reference_to_nothing_is_found() {
-        assert_breaks(references_hold, "G2", "data partition 1 belongs to volume 8", |txn| {
+        assert_breaks(references_hold, Code::G2, "data partition 1 belongs to volume 8", |txn| {
             txn.delete::<Volume>("#vol#8")
         });
-        assert_breaks(references_hold, "G2", "\"n3\"), which is not a data node", |txn| {
+        assert_breaks(references_hold, Code::G2, "\"n3\"), which is not a data node", |txn| {
             txn.delete::<DataNode>("#dn#3#n3")
         });
-        assert_breaks(references_hold, "G2", "\"n6\"), which is not a meta node", |txn| {
+        assert_breaks(references_hold, Code::G2, "\"n6\"), which is not a meta node", |txn| {
             txn.delete::<MetaNode>("#mn#6#n6")
         });
-        assert_breaks(references_hold, "G2", "not in zone z", |txn| {
+        assert_breaks(references_hold, Code::G2, "not in zone z", |txn| {
             txn.put(NodeSet::new(NodeSetId(1), 18, "y"))
         });
-        assert_breaks(references_hold, "G2", "\"other\"", |txn| {
+        assert_breaks(references_hold, Code::G2, "\"other\"", |txn| {
             edit_meta(txn, 2, |partition| partition.vol_name = "other".into())
         });
     }
 
     #[test]
     fn hosts_that_are_not_its_replicas_are_found() {
-        assert_breaks(hosts_are_distinct, "G3", "has a duplicate host", |txn| {
+        assert_breaks(hosts_are_distinct, Code::G3, "has a duplicate host", |txn| {
             edit_data(txn, |partition| partition.hosts.edit(|hosts| hosts[2] = "n2".into()))
         });
-        assert_breaks(hosts_are_distinct, "G3", "has 0 hosts", |txn| {
+        assert_breaks(hosts_are_distinct, Code::G3, "has 0 hosts", |txn| {
             edit_data(txn, |partition| partition.hosts.truncate(0))
         });
-        assert_breaks(hosts_are_distinct, "G3", "has 3 hosts", |txn| {
+        assert_breaks(hosts_are_distinct, Code::G3, "has 3 hosts", |txn| {
             edit_data(txn, |partition| partition.replica_num = 1)
         });
-        assert_breaks(hosts_are_distinct, "G3", "its peers are", |txn| {
+        assert_breaks(hosts_are_distinct, Code::G3, "its peers are", |txn| {
             edit_meta(txn, 1, |partition| partition.peers.edit(|peers| drop(peers.pop())))
         });
     }
@@ -388,7 +397,7 @@ mod tests {
     #[test]
     fn ranges_that_do_not_tile_are_found() {
         let breaks = |invariant: Invariant, id, range: (u64, u64), what: &str| {
-            assert_breaks(invariant, "G4", what, |txn| {
+            assert_breaks(invariant, Code::G4, what, |txn| {
                 edit_meta(txn, id, |partition| (partition.start, partition.end) = range)
             });
         };
@@ -408,18 +417,18 @@ mod tests {
     fn rights_that_two_records_do_not_agree_on_are_found() {
         assert_breaks(
             users_equal_recount,
-            "G6",
+            Code::G6,
             "volume v lists the users {\"o\"}, but the users with a policy for it are {}",
             |txn| txn.put(owner(&[])),
         );
-        assert_breaks(users_equal_recount, "G6", "{\"w\": {\"o\"}}", |txn| {
+        assert_breaks(users_equal_recount, Code::G6, "{\"w\": {\"o\"}}", |txn| {
             txn.put(owner(&["v", "w"]))
         });
     }
 
     #[test]
     fn a_key_without_its_user_is_found() {
-        assert_breaks(keys_belong_to_users, "G6", "a former access key", |txn| {
+        assert_breaks(keys_belong_to_users, Code::G6, "a former access key", |txn| {
             txn.put(AccessKey {
                 access_key: "k".into(),
                 user_id: "gone".into(),
@@ -432,9 +441,9 @@ mod tests {
     fn an_index_that_was_not_kept_is_found() {
         let mut state = healthy();
         state.contents.volumes.remove(&VolumeId(8));
-        assert_eq!(indexes_equal_recount(&state).unwrap_err().invariant, "G6");
+        assert_eq!(indexes_equal_recount(&state).unwrap_err().invariant, Code::G6);
         let mut state = healthy();
         state.contents.digest ^= 1;
-        assert_eq!(indexes_equal_recount(&state).unwrap_err().invariant, "G6");
+        assert_eq!(indexes_equal_recount(&state).unwrap_err().invariant, Code::G6);
     }
 }

@@ -5,6 +5,7 @@
 
 pub mod extent_keys;
 pub mod gzip;
+pub mod node_error;
 pub mod opcode;
 pub mod packet;
 pub mod peer;

@@ -19,15 +19,19 @@ pub struct ApiError {
     lack: Option<Lack>,
 }
 
-/// What a move lacks, where the master acts on that. It is not sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
+/// What a move lacks, where the master acts on that. It is stored with the move, and not sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Lack {
     /// No retry helps.
     SpareNode,
     DiskSpace,
     /// The disk of the new replica has I/O errors.
     WorkingDisk,
+    /// The partition has no raft leader.
+    Leader,
+    /// A client keeps appending through a fence.
+    PauseOfAppends,
 }
 
 /// The added text does not make it another refusal.
@@ -77,6 +81,10 @@ impl ApiError {
 
     pub fn for_lack_of(self, lack: Lack) -> Self {
         Self { lack: Some(lack), ..self }
+    }
+
+    pub fn lack(&self) -> Option<Lack> {
+        self.lack
     }
 
     pub fn lacks(&self, lack: Lack) -> bool {

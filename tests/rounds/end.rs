@@ -6,6 +6,7 @@ use cfs_master::env::StoreError;
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::storage::{Pair, each_piece};
 use cfs_master::state::State;
+use cfs_sim::checks::Invariant;
 use cfs_sim::checks::cluster_state::TakenOff;
 use cfs_sim::checks::{Violation, acknowledged, agreement, cluster_state, contents, replies};
 use cfs_sim::nodes::{Fleet, Kind};
@@ -61,7 +62,7 @@ impl End {
         }
         agreement::check(&holdings::of_metadata(&self.state), &holdings::of_nodes(fleet))?;
         cluster_state::check(&self.state, &mut TakenOff::default())?;
-        self.state.recount().map_err(|text| Violation::new("G6", text))?;
+        self.state.recount().map_err(|text| Violation::new(Invariant::G6, text))?;
         for (id, partition) in &self.state.data_partitions {
             replies::check(
                 "data",

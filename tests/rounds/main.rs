@@ -17,6 +17,7 @@ mod sightings;
 #[path = "../support/signal.rs"]
 mod signal;
 
+use cfs_sim::checks::Invariant;
 use cfs_sim::checks::{Violation, linear, progress, reads, repeat};
 use cfs_sim::run::clients::history::{Event, Op, Outcome};
 use cluster::Cluster;
@@ -181,7 +182,7 @@ fn judge(
 ) -> Result<usize, Violation> {
     if let Some(what) = end.pending(&cluster.fleet).first() {
         return Err(Violation::new(
-            "T4",
+            Invariant::T4,
             format!("not settled within {} s: {what}", AGREEMENT_WITHIN.as_secs()),
         ));
     }

@@ -2,6 +2,7 @@
 //! those in replies about nodes.
 
 use cfs_master::wire::opcode::Opcode;
+use cfs_sim::checks::Invariant;
 use cfs_sim::checks::Violation;
 use cfs_sim::checks::ids::{Ids, Space};
 use cfs_sim::checks::repeat::Registered;
@@ -27,7 +28,9 @@ impl Sightings {
             self.of_creation(&entry)?;
         }
         match fleet.breaches().first() {
-            Some(breach) => Err(Violation::new("T3", format!("{}: {}", breach.node, breach.what))),
+            Some(breach) => {
+                Err(Violation::new(Invariant::T3, format!("{}: {}", breach.node, breach.what)))
+            }
             None => Ok(()),
         }
     }
@@ -66,7 +69,7 @@ impl Sightings {
     /// Nodes as a reply of `/admin/getCluster` shows them.
     pub fn of_cluster(&mut self, view: &Value) -> Result<Registered, Violation> {
         let Some(last_id) = view["data"]["MaxMetaNodeID"].as_u64() else {
-            return Err(Violation::new("L1", "no master shows the cluster any more"));
+            return Err(Violation::new(Invariant::L1, "no master shows the cluster any more"));
         };
         let mut registered = Registered { last_id, ..Registered::default() };
         for kind in ["DataNodes", "MetaNodes"] {

@@ -2,6 +2,7 @@
 //! for.
 
 use super::Violation;
+use crate::checks::Invariant;
 use crate::run::clients::history::{Event, Op, Outcome};
 use std::collections::BTreeMap;
 
@@ -27,7 +28,7 @@ pub fn check(history: &[Event], present: &Present) -> Result<(), Violation> {
                 "volume {volume} was acknowledged and is {}: {created}",
                 if status.is_none() { "gone" } else { "marked deleted" }
             );
-            return Err(Violation::new("A1", text));
+            return Err(Violation::new(Invariant::A1, text));
         }
         let is_last = |deleted: &&&Event| {
             // It may have been created again, by the same client too.
@@ -40,7 +41,7 @@ pub fn check(history: &[Event], present: &Present) -> Result<(), Violation> {
         };
         if let (Some(deleted), Some(0)) = (deletes.iter().find(is_last), status) {
             return Err(Violation::new(
-                "A1",
+                Invariant::A1,
                 format!(
                     "the deletion of volume {volume} was acknowledged and it is there: {deleted}"
                 ),
@@ -49,13 +50,15 @@ pub fn check(history: &[Event], present: &Present) -> Result<(), Violation> {
         let refused = creates.iter().all(|event| matches!(event.outcome, Outcome::Refused { .. }));
         if refused && status == Some(0) {
             return Err(Violation::new(
-                "A1",
+                Invariant::A1,
                 format!("volume {volume} was refused and is there: {}", creates[0]),
             ));
         }
     }
     match present.keys().find(|volume| !asked.contains_key(volume.as_str())) {
-        Some(volume) => Err(Violation::new("A1", format!("no client asked for volume {volume}"))),
+        Some(volume) => {
+            Err(Violation::new(Invariant::A1, format!("no client asked for volume {volume}")))
+        }
         None => Ok(()),
     }
 }

@@ -2,6 +2,7 @@
 //! the same members.
 
 use super::Violation;
+use crate::checks::Invariant;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A replica by kind, node and partition.
@@ -52,7 +53,9 @@ pub fn check(metadata: &Replicas, held: &Replicas) -> Result<(), Violation> {
     let found = differences(metadata, held);
     match found.first() {
         None => Ok(()),
-        Some(first) => Err(Violation::late("T4", format!("{first} ({} differences)", found.len()))),
+        Some(first) => {
+            Err(Violation::late(Invariant::T4, format!("{first} ({} differences)", found.len())))
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 //! A node that starts sets aside a replica that is recorded on another disk.
 
 use super::Violation;
+use crate::checks::Invariant;
 use crate::nodes::NodeView;
 use cfs_master::model::{DataPartition, DecommissionStatus, PartitionKind, PartitionStatus};
 use cfs_master::state::State;
@@ -18,7 +19,7 @@ pub fn check(state: &State, nodes: &[NodeView]) -> Result<(), Violation> {
     let marked = meta.find(|it| it.is_recover || it.offline_peer_id != 0);
     let wrong =
         wrong.or(marked.map(|mp| format!("meta partition {} is still marked", mp.partition_id)));
-    wrong.map_or(Ok(()), |text| Err(Violation::new("G14", text)))
+    wrong.map_or(Ok(()), |text| Err(Violation::new(Invariant::G14, text)))
 }
 
 fn flaw(dp: &DataPartition, nodes: &[NodeView]) -> Option<&'static str> {

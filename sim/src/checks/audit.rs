@@ -3,6 +3,7 @@
 
 use super::Violation;
 use super::exemptions::Exemption;
+use crate::checks::Invariant;
 use crate::run::clients::history::{NO_CODE, Outcome};
 use cfs_master::api::routing::route::{Effect, Role};
 use cfs_master::api::routing::table::find;
@@ -89,7 +90,7 @@ impl Audit {
                 return Ok(());
             }
         };
-        Err(Violation::new("A10", format!("{target} of client {client} {wrong}")))
+        Err(Violation::new(Invariant::A10, format!("{target} of client {client} {wrong}")))
     }
 }
 

@@ -5,13 +5,14 @@ use super::exemptions::Exemption;
 use super::ground::{Ground, distinct, machine};
 use super::placement::first;
 use super::slots::{has_copied, lacks_quorum};
+use crate::checks::Invariant;
 use cfs_master::limits::GIB;
 use cfs_master::model::{Cause, Duty, Move, PartitionKind, Phase, Task};
 use cfs_master::plan::autopilot::record_of;
 use cfs_master::state::State;
 use cfs_master::wire::release::Release;
 
-fn require(holds: bool, invariant: &'static str, mv: &Move, what: &str) -> Result<(), Violation> {
+fn require(holds: bool, invariant: Invariant, mv: &Move, what: &str) -> Result<(), Violation> {
     let text = || {
         format!(
             "the move of {:?} partition {} from {:?} to {:?} ({}) {what}",
@@ -31,9 +32,14 @@ pub fn check(ground: &Ground<'_>, last: &State, mv: &Move, is_new: bool) -> Resu
         && duty == Duty::Heal
         && is_pair
         && (!is_new || states.iter().any(|it| record_of(it).healing.heals_pairs));
-    require(!mv.raft_force || may_force, "P2", mv, "forces its raft group")?;
+    require(!mv.raft_force || may_force, Invariant::P2, mv, "forces its raft group")?;
     let removes_first = mv.task == Task::Replace && mv.phase != Phase::Waiting;
-    require(duty == Duty::Heal || !removes_first, "P4", mv, "removes the old replica first")?;
+    require(
+        duty == Duty::Heal || !removes_first,
+        Invariant::P4,
+        mv,
+        "removes the old replica first",
+    )?;
     if !is_new {
         return Ok(());
     }
@@ -45,14 +51,14 @@ pub fn check(ground: &Ground<'_>, last: &State, mv: &Move, is_new: bool) -> Resu
     let lowers = (duty, mv.task) == (Duty::Replicas, Task::Remove);
     require(
         !lowers || states.into_iter().any(wants_fewer),
-        "G5",
+        Invariant::G5,
         mv,
         "removes a replica that its volume wants",
     )?;
     let records = states.map(record_of);
     require(
         records.iter().any(|it| it.allows(duty)),
-        "P1",
+        Invariant::P1,
         mv,
         "starts although its duty is not on",
     )?;
@@ -60,7 +66,12 @@ pub fn check(ground: &Ground<'_>, last: &State, mv: &Move, is_new: bool) -> Resu
         records.iter().any(|it| it.outages.get(&mv.from).is_some_and(|it| it.is_approved));
     if mv.origin.cause == Some(Cause::NodeLost) && !is_approved {
         let (away, wait) = (fleet.longest_silence(&mv.from), records[0].settings.wait_secs);
-        require(away >= wait, "P3", mv, &format!("starts after {away} s instead of {wait} s"))?;
+        require(
+            away >= wait,
+            Invariant::P3,
+            mv,
+            &format!("starts after {away} s instead of {wait} s"),
+        )?;
     }
     match records[0].settings == records[1].settings {
         true => budgets(
@@ -122,7 +133,7 @@ pub fn limits(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
             "exceeds the copies out of its source",
         ),
     ]);
-    require(flaw.is_none(), "P6", mv, flaw.unwrap_or_default())
+    require(flaw.is_none(), Invariant::P6, mv, flaw.unwrap_or_default())
 }
 
 /// The leader knows that the replicas which stay are well.
@@ -146,10 +157,10 @@ pub fn allowance(ground: &Ground<'_>, mv: &Move, bytes: u64) -> Result<(), Viola
     let settings = &record_of(ground.state).settings;
     // The commit may come in the minute after the decision.
     let is_open = |it| is_in_window(it, ground.wall) || is_in_window(it, ground.wall - 60);
-    require(settings.window.is_none_or(is_open), "P7", mv, "starts outside the window")?;
+    require(settings.window.is_none_or(is_open), Invariant::P7, mv, "starts outside the window")?;
     require(
         settings.balance_gib == 0 || bytes <= settings.balance_gib * GIB,
-        "P7",
+        Invariant::P7,
         mv,
         "exceeds the daily budget",
     )
@@ -179,7 +190,7 @@ pub fn budgets(
         to_node.len() <= limit as usize && to_disk.count() <= record.settings.disk_copies as usize
     };
     let mut to_node: Vec<&Move> = state.moves.values().map(|it| &**it).filter(shares).collect();
-    let judged = require(fit(&to_node), "P5", mv, "exceeds the copies of its target");
+    let judged = require(fit(&to_node), Invariant::P5, mv, "exceeds the copies of its target");
     to_node.retain(|it| it.number == mv.number || !is_stalled(it));
     Exemption::StalledCopy.excuses(judged, fit(&to_node))?;
     let nodes = if mv.kind == PartitionKind::Data {
@@ -194,7 +205,7 @@ pub fn budgets(
             .filter(|addr| state.peer(mv.kind, addr).is_some())
             .map(|it| machine(it)),
     );
-    require(given_up <= (nodes / 10).max(1), "P5", mv, "exceeds the fuse")
+    require(given_up <= (nodes / 10).max(1), Invariant::P5, mv, "exceeds the fuse")
 }
 
 #[cfg(test)]
@@ -209,11 +220,11 @@ mod tests {
         let broken = |mv: &Move, is_new| {
             check(&stage.ground(), &stage.state, mv, is_new).err().map(|it| it.invariant)
         };
-        assert_eq!((broken(&mv, false), broken(&mv, true)), (None, Some("P1")));
-        assert_eq!(broken(&Move { raft_force: true, ..mv.clone() }, false), Some("P2"));
+        assert_eq!((broken(&mv, false), broken(&mv, true)), (None, Some(Invariant::P1)));
+        assert_eq!(broken(&Move { raft_force: true, ..mv.clone() }, false), Some(Invariant::P2));
         assert_eq!(
             broken(&Move { task: Task::Replace, phase: Phase::Leaving, ..mv }, false),
-            Some("P4")
+            Some(Invariant::P4)
         );
     }
 

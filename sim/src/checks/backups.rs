@@ -1,6 +1,7 @@
 //! B3: a backup from any moment has exactly the records of its index, and can be restored and exported.
 
 use super::{Violation, contents};
+use crate::checks::Invariant;
 use cfs_master::env::storage::Pair;
 use cfs_master::model::key;
 use cfs_master::offline::import;
@@ -9,7 +10,7 @@ use cfs_master::offline::restore::{self, Pairs};
 /// `store`: that of the master, which may have applied more entries since.
 pub fn check(backup: &Pairs, mut store: Vec<Pair>) -> Result<(), Violation> {
     super::ran("backups");
-    let wrong = |text: String| Violation::new("B3", text);
+    let wrong = |text: String| Violation::new(Invariant::B3, text);
     store.retain(|(key, _)| !key::is_note(key));
     if store.iter().any(|(key, at)| key == key::APPLIED.as_bytes() && backup.get(key) == Some(at)) {
         contents::check(("a backup", "its store"), &Vec::from_iter(backup.clone()), &store)

@@ -1,6 +1,7 @@
 //! T10: no intact replica is condemned. Only a condemned one is replaced as damaged.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::model::Damage;
 
 /// Judges the findings of a partition. `is_intact` knows what its nodes really hold.
@@ -13,7 +14,7 @@ pub fn check(damage: &Damage, is_intact: impl Fn(&str) -> bool) -> Result<(), Vi
         let text = format!(
             "the intact replica of partition {id} on {host} is condemned for extent {extent}"
         );
-        Err(Violation::new("T10", text))
+        Err(Violation::new(Invariant::T10, text))
     })
 }
 

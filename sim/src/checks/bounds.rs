@@ -1,13 +1,14 @@
 //! L2: every queue, map and buffer stays within its limit.
 
 use super::Violation;
+use crate::checks::Invariant;
 
 /// Judges one filling level.
 pub fn check(what: &str, level: u64, limit: u64) -> Result<(), Violation> {
     super::ran("bounds");
     match level <= limit {
         true => Ok(()),
-        false => Err(Violation::new("L2", format!("{what}: {level}, at most {limit}"))),
+        false => Err(Violation::new(Invariant::L2, format!("{what}: {level}, at most {limit}"))),
     }
 }
 
@@ -19,7 +20,7 @@ pub fn at_rest(what: &str, before: u64, after: u64, more: u64) -> Result<(), Vio
         false => {
             let text =
                 format!("{what} grow while nobody asks for anything: {before}, then {after}");
-            Err(Violation::new("L2", text))
+            Err(Violation::new(Invariant::L2, text))
         }
     }
 }

@@ -11,6 +11,7 @@ use super::Violation;
 use super::copies::{counted, is_declared_verified};
 use super::diff::changes;
 use super::exemptions::Exemption;
+use crate::checks::Invariant;
 use crate::nodes::{Cause, Fleet, Holding, Holdings, Page};
 use crate::tally;
 use cfs_master::ids::PartitionId;
@@ -223,14 +224,14 @@ impl Bytes {
             let text = format!(
                 "the copy of partition {id} on {to} is verified, and lacks {page:?}: {cause:?}"
             );
-            Exemption::NoEvidence.excuses(Err(Violation::new("T6", text)), !is_evident)?;
+            Exemption::NoEvidence.excuses(Err(Violation::new(Invariant::T6, text)), !is_evident)?;
         }
         Ok(())
     }
 }
 
 impl Removal {
-    fn violation(&self, invariant: &'static str, what: String) -> Result<(), Violation> {
+    fn violation(&self, invariant: Invariant, what: String) -> Result<(), Violation> {
         Err(Violation::new(
             invariant,
             format!("{} has left partition {} {what}", self.from, self.id),
@@ -272,13 +273,17 @@ impl Removal {
             let is_last = staying.iter().all(|it| !has(it, page));
             let which = if is_last { "the last" } else { "an unreplaced" };
             let causes = Vec::from_iter(heirs.iter().map(|it| it.wrong[&page]));
-            let verdict =
-                self.violation("T11", format!("with {which} right copy of {page:?}: {causes:?}"));
+            let verdict = self.violation(
+                Invariant::T11,
+                format!("with {which} right copy of {page:?}: {causes:?}"),
+            );
             let is_evident = (is_known && is_last) || heirs.iter().all(visible);
             Exemption::NoEvidence.excuses(verdict, !is_evident)?;
         }
         match heir.filter(|it| !it.has_slow_disk).and_then(|it| it.exposed.first()) {
-            Some(page) => self.violation("T12", format!("before the copy of {page:?} is on disk")),
+            Some(page) => {
+                self.violation(Invariant::T12, format!("before the copy of {page:?} is on disk"))
+            }
             None => Ok(()),
         }
     }
@@ -312,7 +317,7 @@ impl Removal {
         let heir = self.heir.as_ref().and_then(|it| all.by_node.get(it));
         if let Some(page) = heir.and_then(|it| it.exposed.first()) {
             return self.violation(
-                "T12",
+                Invariant::T12,
                 format!("without a backup, and the copy of {page:?} is not on disk"),
             );
         }
@@ -320,7 +325,7 @@ impl Removal {
             let visible =
                 |it: &&Holding| was_visible(it.wrong[&page], [it, old], self.began, all.now);
             let verdict = self.violation(
-                "T12",
+                Invariant::T12,
                 format!("with the last right copy of {page:?}, and has no backup"),
             );
             // A later copy of the heir does not tell when that was damaged.
@@ -358,7 +363,7 @@ mod tests {
         }
     }
 
-    fn verdict(new: Holding, is_forced: bool) -> Option<&'static str> {
+    fn verdict(new: Holding, is_forced: bool) -> Option<Invariant> {
         let by_node = [("old".into(), Holding::default()), ("new".into(), new.clone())].into();
         let verdict = removal(is_forced).check(&Holdings { now: 9, by_node }, &[&new], &[]);
         verdict.err().map(|it| it.invariant)
@@ -384,13 +389,13 @@ mod tests {
     #[test]
     fn only_force_or_later_damage_excuses_a_worse_copy() {
         let wrong = |cause| Holding { wrong: [((1, 0), Some(cause))].into(), ..Holding::default() };
-        assert_eq!(verdict(wrong(Cause::Inherited), false), Some("T11"));
-        assert_eq!(verdict(wrong(Cause::Silent(4)), false), Some("T11"));
+        assert_eq!(verdict(wrong(Cause::Inherited), false), Some(Invariant::T11));
+        assert_eq!(verdict(wrong(Cause::Silent(4)), false), Some(Invariant::T11));
         assert_eq!(verdict(wrong(Cause::Silent(6)), false), None);
         assert_eq!(verdict(wrong(Cause::Inherited), true), None);
         assert_eq!(
             verdict(Holding { exposed: [(1, 0)].into(), ..Holding::default() }, false),
-            Some("T12")
+            Some(Invariant::T12)
         );
     }
 }

@@ -2,6 +2,7 @@
 
 use super::Violation;
 use super::ground::{Ground, distinct, machine};
+use crate::checks::Invariant;
 use cfs_master::model::{Cause, Move, PartitionKind};
 use cfs_master::plan::autopilot::record_of;
 use cfs_master::wire::release::Release;
@@ -20,7 +21,7 @@ pub fn check(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
             let text = format!(
                 "{kind:?} partition {partition} leaves {from:?}, but it is false that {cause}"
             );
-            Err(Violation::new("P8", text))
+            Err(Violation::new(Invariant::P8, text))
         }
         None => Ok(()),
     }

@@ -1,6 +1,7 @@
 //! L3: a master that cannot lead does not say that it leads, to clients or at `/readyz`.
 
 use super::Violation;
+use crate::checks::Invariant;
 use std::time::Duration;
 
 /// A leader that was replaced knows it after two election time-outs. Slow disks make them longer.
@@ -21,7 +22,7 @@ impl Claims {
             return Ok(());
         }
         Err(Violation::late(
-            "L3",
+            Invariant::L3,
             format!("masters {leaders:?} say since {:?} that they lead", self.0),
         ))
     }

@@ -3,6 +3,7 @@
 //! partition that is not being moved has all its replicas, unless a client asked for one less.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::ids::VolumeId;
 use cfs_master::model::{Ending, PartitionKey, PartitionKind, PastMove, Phase, Task};
 use cfs_master::state::State;
@@ -57,7 +58,7 @@ pub fn check(state: &State, taken_off: &mut TakenOff) -> Result<(), Violation> {
     super::ran("cluster_state");
     for invariant in HERE {
         invariant(state)
-            .map_err(|violation| Violation::new(violation.invariant, violation.what))?;
+            .map_err(|violation| Violation::new(violation.invariant.into(), violation.what))?;
     }
     let (data, meta) = (state.data_partitions.values(), state.meta_partitions.values());
     let data = data.map(|dp| {
@@ -89,7 +90,7 @@ pub fn check(state: &State, taken_off: &mut TakenOff) -> Result<(), Violation> {
     };
     match data.chain(meta).find(lacks) {
         Some((kind, id, _, hosts, replicas)) => Err(Violation::new(
-            "G3",
+            Invariant::G3,
             format!(
                 "{kind:?} partition {id} of {replicas} replicas has {hosts} and is not being moved"
             ),
@@ -115,7 +116,7 @@ mod tests {
         state.apply(Index(base.applied.0 + 1), &txn.finish("test", 0));
     }
 
-    fn broken(state: &State) -> Option<&'static str> {
+    fn broken(state: &State) -> Option<Invariant> {
         check(state, &mut TakenOff::default()).err().map(|violation| violation.invariant)
     }
 
@@ -130,7 +131,7 @@ mod tests {
             state
         };
         assert_eq!(broken(&with_counter(3)), None);
-        assert_eq!(broken(&with_counter(2)), Some("G1"));
+        assert_eq!(broken(&with_counter(2)), Some(Invariant::G1));
     }
 
     #[test]
@@ -163,7 +164,7 @@ mod tests {
             txn.raise(Counter::Common, 8);
             txn.raise(Counter::MetaPartition, 1);
         });
-        assert_eq!(broken(&state), Some("G3"));
+        assert_eq!(broken(&state), Some(Invariant::G3));
         change(&mut state, |txn| {
             txn.put(Move {
                 kind: PartitionKind::Meta,
@@ -183,7 +184,7 @@ mod tests {
             txn.delete::<Move>(&Key::Move(PartitionKind::Meta, PartitionId(1)).to_string());
             txn.put(asked(Task::Replace));
         });
-        assert_eq!(broken(&state), Some("G3"));
+        assert_eq!(broken(&state), Some(Invariant::G3));
         change(&mut state, |txn| txn.put(asked(Task::Remove)));
         assert_eq!(broken(&state), None, "people asked for one less");
     }

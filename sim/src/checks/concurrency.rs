@@ -1,6 +1,7 @@
 //! G13: a decommission starts only within the limits of its target's node set, its source and its volume.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::model::{Move, PartitionKind, Phase};
 use cfs_master::plan::moves::queue::SET_LIMIT_DEFAULT;
 use cfs_master::state::State;
@@ -47,7 +48,7 @@ pub fn check(state: &State, mv: &Move, is_idle: impl Fn(&Move) -> bool) -> Resul
     ];
     match limits.into_iter().find(|(_, moves, limit)| *limit > 0 && moves > limit) {
         Some((of, moves, limit)) => Err(Violation::new(
-            "G13",
+            Invariant::G13,
             format!(
                 "with Data partition {} its {of} has {moves} moves, above {limit}",
                 mv.partition

@@ -2,6 +2,7 @@
 //! whether they came by the log or by a snapshot and the log after it.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::env::storage::Pair;
 
 /// Compares what two masters' state stores hold at the same applied index.
@@ -20,7 +21,7 @@ pub fn check(names: (&str, &str), one: &[Pair], other: &[Pair]) -> Result<(), Vi
         pair.unwrap_or_else(|| "nothing more".into())
     };
     let text = format!("{} holds {} and {} holds {}", names.0, show(one), names.1, show(other));
-    Err(Violation::new("D2", text))
+    Err(Violation::new(Invariant::D2, text))
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! the cluster gets closer. It fails when the cluster is stuck, or repeats its work (L6).
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::model::PartitionKey;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -63,11 +64,11 @@ impl Convergence {
         let (Violation { invariant, text, .. }, secs) = (missed, (now - since).as_secs());
         if let Some((effort, times)) = self.spent.1.iter().find(|(it, times)| **times > it.most()) {
             Err(Violation::late(
-                "L6",
+                Invariant::L6,
                 format!("{effort:?}: {times} in {secs} s without a fault; {text}"),
             ))
         } else if now > since + LIVELOCK_AFTER {
-            Err(Violation::late("L6", format!("still at work after {secs} s: {text}")))
+            Err(Violation::late(Invariant::L6, format!("still at work after {secs} s: {text}")))
         } else if now > since.max(self.busy_until) + STUCK_AFTER {
             Err(Violation::late(invariant, format!("stuck after {secs} s: {text}")))
         } else {
@@ -80,18 +81,24 @@ impl Convergence {
 mod tests {
     use super::*;
 
-    fn verdict(it: &mut Convergence, secs: u64) -> Option<&'static str> {
-        let judged =
-            it.judge(Duration::ZERO, Duration::from_secs(secs), &Violation::new("T4", "goal"));
+    fn verdict(it: &mut Convergence, secs: u64) -> Option<Invariant> {
+        let judged = it.judge(
+            Duration::ZERO,
+            Duration::from_secs(secs),
+            &Violation::new(Invariant::T4, "goal"),
+        );
         judged.err().map(|it| it.invariant)
     }
 
     #[test]
     fn a_goal_may_take_long_only_with_progress() {
         let mut it = Convergence::default();
-        assert_eq!([240, 241].map(|secs| verdict(&mut it, secs)), [None, Some("T4")]);
+        assert_eq!([240, 241].map(|secs| verdict(&mut it, secs)), [None, Some(Invariant::T4)]);
         it.is_busy_until(LIVELOCK_AFTER);
-        assert_eq!([10_800, 10_801].map(|secs| verdict(&mut it, secs)), [None, Some("L6")]);
+        assert_eq!(
+            [10_800, 10_801].map(|secs| verdict(&mut it, secs)),
+            [None, Some(Invariant::L6)]
+        );
     }
 
     #[test]
@@ -100,6 +107,6 @@ mod tests {
         it.spend(Effort::Snapshots, 8);
         assert_eq!(verdict(&mut it, 1), None);
         it.spend(Effort::Snapshots, 1);
-        assert_eq!(verdict(&mut it, 2), Some("L6"));
+        assert_eq!(verdict(&mut it, 2), Some(Invariant::L6));
     }
 }

@@ -2,6 +2,7 @@
 //! takes no replica off a healthy node before the new one is complete.
 
 use super::Violation;
+use crate::checks::Invariant;
 use crate::nodes::Kind;
 use cfs_master::model::{Move, PartitionKey, PartitionKind, Phase};
 use cfs_master::state::State;
@@ -34,7 +35,7 @@ pub fn are_complete(
     let kind = if kind == PartitionKind::Data { Kind::Data } else { Kind::Meta };
     match counted.iter().find_map(|host| Some((host, lost(kind, host)?))) {
         Some((host, what)) => Err(Violation::new(
-            "T6",
+            Invariant::T6,
             format!(
                 "{host} counts as a complete replica of {kind:?} partition {id}, and lacks {what}"
             ),
@@ -50,7 +51,7 @@ pub fn old_one_stays(mv: &Move, counted: &[String]) -> Result<(), Violation> {
     let has_left = !counted.is_empty() && !counted.contains(&mv.from);
     match mv.task.is_decommission() && !mv.raft_force && has_left {
         true => Err(Violation::new(
-            "T7",
+            Invariant::T7,
             format!(
                 "{} has left partition {} before the new replica is complete",
                 mv.from, mv.partition
@@ -72,9 +73,9 @@ mod tests {
             ((PartitionKind::Data, PartitionId(7)), ["a".to_owned(), "b".to_owned()]);
         let lost = |_, host: &str| (host == "b").then(|| "extent 1025".to_owned());
         assert_eq!(are_complete(key, &hosts[..1], lost), Ok(()));
-        assert_eq!(are_complete(key, &hosts, lost).unwrap_err().invariant, "T6");
+        assert_eq!(are_complete(key, &hosts, lost).unwrap_err().invariant, Invariant::T6);
         let mv = Move { task: Task::Replace, from: "b".into(), ..Move::default() };
         assert_eq!(old_one_stays(&mv, &hosts), Ok(()));
-        assert_eq!(old_one_stays(&mv, &hosts[..1]).unwrap_err().invariant, "T7");
+        assert_eq!(old_one_stays(&mv, &hosts[..1]).unwrap_err().invariant, Invariant::T7);
     }
 }

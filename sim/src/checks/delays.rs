@@ -1,6 +1,7 @@
 //! G7: a deletion that waits can be taken back for as long as was promised, whatever the clocks say.
 
 use super::Violation;
+use crate::checks::Invariant;
 use crate::checks::deletions::is_finally_deleted;
 use cfs_master::ids::VolumeId;
 use cfs_master::model::Volume;
@@ -36,7 +37,7 @@ impl Delays {
             Some(promised) if now + SLACK < promised => {
                 let early = (promised - now).as_secs();
                 let text = format!("the deletion of volume {id} is final {early} s early");
-                Err(Violation::new("G7", text))
+                Err(Violation::new(Invariant::G7, text))
             }
             _ => Ok(()),
         }

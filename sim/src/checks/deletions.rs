@@ -4,6 +4,7 @@
 //! hosts, and the deletion of its volume is not final.
 
 use super::Violation;
+use crate::checks::Invariant;
 use crate::nodes::{Deletion, Kind};
 use cfs_master::ids::{PartitionId, VolumeId};
 use cfs_master::model::{Volume, VolumeStatus};
@@ -36,7 +37,7 @@ pub fn check(state: &State, deletion: &Deletion<'_>) -> Result<(), Violation> {
         Some((volume, false)) if is_last && stays(state, volume) => "the last complete replica",
         _ => return Ok(()),
     };
-    Err(Violation::new("T3", format!("{addr} {how} {what} of {kind:?} partition {id}")))
+    Err(Violation::new(Invariant::T3, format!("{addr} {how} {what} of {kind:?} partition {id}")))
 }
 
 /// The volume exists, and its deletion is not final.

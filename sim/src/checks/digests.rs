@@ -2,6 +2,7 @@
 //! while it runs.
 
 use super::{Sample, Violation};
+use crate::checks::Invariant;
 use std::collections::BTreeMap;
 
 /// Digests seen so far.
@@ -20,7 +21,7 @@ impl Digests {
         let last = self.last.entry(master).or_default();
         if last.0 == incarnation && applied < last.1 {
             return Err(Violation::new(
-                "R10",
+                Invariant::R10,
                 format!("master {} goes back from index {} to {applied}", master + 1, last.1),
             ));
         }
@@ -32,7 +33,7 @@ impl Digests {
                 master + 1,
                 who + 1
             );
-            return Err(Violation::new("R12", text));
+            return Err(Violation::new(Invariant::R12, text));
         }
         self.compared += u64::from(who != master);
         Ok(())
@@ -48,7 +49,7 @@ impl Digests {
         let is_equal = other.is_some_and(|(digest, _)| *digest == sample.digest);
         if sample.leads && other.is_some() && !is_equal {
             let text = format!("master {} leads with a damaged state", sample.master + 1);
-            return Err(Violation::new("R12", text));
+            return Err(Violation::new(Invariant::R12, text));
         }
         Ok(is_equal)
     }
@@ -82,7 +83,10 @@ mod tests {
         let mut digests = Digests::default();
         assert_eq!(digests.observe(&sample(0, 1, 5, 77)), Ok(()));
         assert_eq!(digests.observe(&sample(1, 1, 5, 77)), Ok(()));
-        assert_eq!(digests.observe(&sample(2, 1, 5, 78)).map_err(|v| v.invariant), Err("R12"));
+        assert_eq!(
+            digests.observe(&sample(2, 1, 5, 78)).map_err(|v| v.invariant),
+            Err(Invariant::R12)
+        );
     }
 
     #[test]
@@ -100,6 +104,9 @@ mod tests {
         let mut digests = Digests::default();
         assert_eq!(digests.observe(&sample(0, 1, 5, 77)), Ok(()));
         assert_eq!(digests.observe(&sample(0, 2, 4, 76)), Ok(()));
-        assert_eq!(digests.observe(&sample(0, 2, 3, 75)).map_err(|v| v.invariant), Err("R10"));
+        assert_eq!(
+            digests.observe(&sample(0, 2, 3, 75)).map_err(|v| v.invariant),
+            Err(Invariant::R10)
+        );
     }
 }

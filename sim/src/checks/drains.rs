@@ -4,6 +4,7 @@
 use super::Violation;
 use super::ground::Ground;
 use super::slots::is_idle;
+use crate::checks::Invariant;
 use cfs_master::model::{Actor, DecommissionDisk, DecommissionStatus, Move, PartitionKind, Phase};
 use cfs_master::plan::autopilot::record_of;
 
@@ -20,7 +21,7 @@ pub fn limits(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
     let size = ground.size((mv.kind, mv.partition));
     let is_full = |(_, total, used): &(String, u64, u64)| (used + size) * 10 > total * 9;
     if ground.known.contains(to.addr) && ground.settled_disks(&to).iter().all(is_full) {
-        return broken("P6", "exceeds the fill limit of its target");
+        return broken(Invariant::P6, "exceeds the fill limit of its target");
     }
     let is_well = |it: &Move| {
         let hosts = ground.hosts((it.kind, it.partition), &[&it.to.addr]);
@@ -39,7 +40,7 @@ pub fn limits(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
             && is_well(it)
     });
     match copies.count() > record_of(state).settings.disk_copies as usize {
-        true => broken("P5", "exceeds the copies into a disk"),
+        true => broken(Invariant::P5, "exceeds the copies into a disk"),
         false => Ok(()),
     }
 }
@@ -50,7 +51,7 @@ pub fn check(old: &DecommissionDisk, new: &DecommissionDisk) -> Result<(), Viola
         == (DecommissionStatus::RUNNING, DecommissionStatus::FAIL);
     match new.ignore_decommission_dps.first().filter(|_| fails) {
         Some(it) => Err(Violation::new(
-            "G15",
+            Invariant::G15,
             format!("the drain of {} fails while partition {} waits", new.name(), it.partition_id),
         )),
         None => Ok(()),

@@ -2,6 +2,7 @@
 //! its store never go back while it is open.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::env::{Batch, Op};
 use cfs_master::model::key;
 use std::collections::BTreeMap;
@@ -31,13 +32,13 @@ impl Writes {
         });
         let Some(applied) = applied else {
             return Err(Violation::new(
-                "D1",
+                Invariant::D1,
                 format!("a batch of {} changes moves no applied index", batch.ops.len()),
             ));
         };
         if self.applied.is_some_and(|before| applied < before) {
             return Err(Violation::new(
-                "R11",
+                Invariant::R11,
                 format!("the stored applied index goes back from {:?} to {applied}", self.applied),
             ));
         }
@@ -53,7 +54,7 @@ impl Writes {
             if revision < before || revision > applied {
                 let name = String::from_utf8_lossy(key).into_owned();
                 return Err(Violation::new(
-                    "R11",
+                    Invariant::R11,
                     format!("{name} goes from {before} to {revision}, applied is {applied}"),
                 ));
             }
@@ -90,9 +91,9 @@ mod tests {
                 .map_err(|violation| violation.invariant)
         };
         assert_eq!(judge(&[batch(Some(5), 5), batch(Some(6), 6), Batch::default()]), Ok(()));
-        assert_eq!(judge(&[batch(None, 5)]), Err("D1"));
-        assert_eq!(judge(&[batch(Some(5), 5), batch(Some(4), 4)]), Err("R11"));
-        assert_eq!(judge(&[batch(Some(5), 5), batch(Some(6), 4)]), Err("R11"));
-        assert_eq!(judge(&[batch(Some(5), 6)]), Err("R11"));
+        assert_eq!(judge(&[batch(None, 5)]), Err(Invariant::D1));
+        assert_eq!(judge(&[batch(Some(5), 5), batch(Some(4), 4)]), Err(Invariant::R11));
+        assert_eq!(judge(&[batch(Some(5), 5), batch(Some(6), 4)]), Err(Invariant::R11));
+        assert_eq!(judge(&[batch(Some(5), 6)]), Err(Invariant::R11));
     }
 }

@@ -2,6 +2,7 @@
 //! has.
 
 use super::Violation;
+use crate::checks::Invariant;
 use crate::http::Answer;
 use cfs_master::api::routing::route::{Route, Text};
 use cfs_master::api::routing::table::find;
@@ -49,7 +50,7 @@ pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
         return match PLAIN.contains(&answer.status) || is_refused_file {
             true => Ok(()),
             false => Err(Violation::new(
-                "A2",
+                Invariant::A2,
                 format!("{target} is answered with status {}: {}", answer.status, text()),
             )),
         };
@@ -58,12 +59,15 @@ pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
     let value: Option<Value> = serde_json::from_slice(&answer.body).ok();
     if path == BACKUP && value.is_none() {
         let read = Backup::read(&answer.body).map(|_| ());
-        return read.map_err(|why| Violation::new("A2", format!("a backup cannot be read: {why}")));
+        return read.map_err(|why| {
+            Violation::new(Invariant::A2, format!("a backup cannot be read: {why}"))
+        });
     }
     if path == SNAPSHOT && value.is_none() {
         let read = Snapshot::read(&answer.body).map(|_| ());
-        return read
-            .map_err(|why| Violation::new("A2", format!("a snapshot cannot be read: {why}")));
+        return read.map_err(|why| {
+            Violation::new(Invariant::A2, format!("a snapshot cannot be read: {why}"))
+        });
     }
     if has_another_form(path) {
         return Ok(());
@@ -71,7 +75,10 @@ pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
     // The callers are scripts, which expect the code of v3.5.3.
     let hides_code = |reply: &Value| is_duplicate(reply) && reply["code"] != INTERNAL_ERROR;
     if value.as_ref().is_some_and(hides_code) {
-        return Err(Violation::new("A2", format!("{target} has a wrong code: {}", text())));
+        return Err(Violation::new(
+            Invariant::A2,
+            format!("{target} has a wrong code: {}", text()),
+        ));
     }
     let keys = value
         .as_ref()
@@ -82,9 +89,10 @@ pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
     }) && value.is_some_and(|value| value["code"].is_i64() && value["msg"].is_string());
     match good {
         true => Ok(()),
-        false => {
-            Err(Violation::new("A2", format!("{target} is answered with no envelope: {}", text())))
-        }
+        false => Err(Violation::new(
+            Invariant::A2,
+            format!("{target} is answered with no envelope: {}", text()),
+        )),
     }
 }
 
@@ -116,15 +124,15 @@ mod tests {
         };
         assert_eq!(judge(200, r#"{"code":0,"msg":"success","data":null}"#), Ok(()));
         assert_eq!(judge(404, "404 page not found"), Ok(()));
-        assert_eq!(judge(200, ""), Err("A2"));
+        assert_eq!(judge(200, ""), Err(Invariant::A2));
         assert_eq!(
             judge(
                 200,
                 r#"{"code":0,"msg":"success","data":null}{"code":0,"msg":"success","data":null}"#
             ),
-            Err("A2")
+            Err(Invariant::A2)
         );
-        assert_eq!(judge(200, r#"{"code":"0","msg":"","data":null}"#), Err("A2"));
-        assert_eq!(judge(500, "oops"), Err("A2"));
+        assert_eq!(judge(200, r#"{"code":"0","msg":"","data":null}"#), Err(Invariant::A2));
+        assert_eq!(judge(500, "oops"), Err(Invariant::A2));
     }
 }

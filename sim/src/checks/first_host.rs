@@ -2,6 +2,7 @@
 //! write there first, and the others are repaired from it.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::model::DataPartition;
 
 /// Judges a change of a record. `is_complete`: whether a node has all data, if it has a replica.
@@ -22,7 +23,7 @@ pub fn check(
             let text = format!(
                 "{first} is the first host of data partition {id}, and lacks what {other} has"
             );
-            Err(Violation::new("G10", text))
+            Err(Violation::new(Invariant::G10, text))
         }
     }
 }

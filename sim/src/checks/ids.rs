@@ -2,6 +2,7 @@
 //! not that of something deleted.
 
 use super::Violation;
+use crate::checks::Invariant;
 use std::collections::BTreeMap;
 
 /// Which counter an id comes from.
@@ -25,9 +26,10 @@ impl Ids {
         super::ran("ids");
         match self.meaning.get(&(space, id)) {
             Some(known) if known == what => Ok(()),
-            Some(known) => {
-                Err(Violation::new("G1", format!("{space:?} id {id} is {what} and was {known}")))
-            }
+            Some(known) => Err(Violation::new(
+                Invariant::G1,
+                format!("{space:?} id {id} is {what} and was {known}"),
+            )),
             None => {
                 self.meaning.insert((space, id), what.to_owned());
                 Ok(())
@@ -53,7 +55,7 @@ mod tests {
         assert_eq!(ids.observe(Space::DataPartition, 7, "of volume a"), Ok(()));
         assert_eq!(
             ids.observe(Space::Common, 7, "data node 127.0.0.1:1").map_err(|v| v.invariant),
-            Err("G1")
+            Err(Invariant::G1)
         );
     }
 }

@@ -2,6 +2,7 @@
 //! next replica. A failed request of a move is not retried at once.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::model::PartitionKey;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,7 +33,7 @@ impl InFlight {
         super::ran("in_flight");
         match self.until.get(&(key, addr.to_owned())).filter(|until| **until > now) {
             Some(until) => Err(Violation::new(
-                "T9",
+                Invariant::T9,
                 format!(
                     "the leftover of {kind:?} partition {id} on {addr} is cleared, with a request in flight until {until:?}"
                 ),
@@ -49,7 +50,7 @@ impl InFlight {
     pub fn asks(&mut self, number: u64, request: &str, now: Duration) -> Result<(), Violation> {
         match self.failed.remove(&number) {
             Some((last, at)) if last == request && now < at + RETRY_AFTER => Err(Violation::new(
-                "T9",
+                Invariant::T9,
                 format!("move {number} retries {request} after {:?}", now - at),
             )),
             _ => Ok(()),

@@ -2,6 +2,7 @@
 //! partition has given out must lie in its range.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::model::MetaPartition;
 
 /// `last`: the highest inode number that the partition has given out.
@@ -13,7 +14,7 @@ pub fn check(partition: &MetaPartition, last: u64) -> Result<(), Violation> {
     }
     let text =
         format!("meta partition {id} of {vol_name} gave out inode {last}, and ends at {end}");
-    Err(Violation::new("G9", text))
+    Err(Violation::new(Invariant::G9, text))
 }
 
 #[cfg(test)]

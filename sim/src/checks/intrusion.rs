@@ -1,6 +1,7 @@
 //! A5: a caller without a role changes nothing, and gets no key.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::model::Audited;
 use cfs_master::state::State;
 use serde_json::Value;
@@ -14,7 +15,10 @@ pub type Judged = Result<(), Violation>;
 pub fn answered(target: &str, reply: &Value) -> Judged {
     super::ran("intrusion");
     match reply["code"] == 0 {
-        true => Err(Violation::new("A5", format!("done for a caller without rights: {target}"))),
+        true => Err(Violation::new(
+            Invariant::A5,
+            format!("done for a caller without rights: {target}"),
+        )),
         false => Ok(()),
     }
 }
@@ -25,7 +29,10 @@ pub fn has_no_secret(target: &str, response: &str, state: &State) -> Judged {
     let of_volumes = state.volumes.values().map(|it| &it.oss_secret_key);
     let mut all = of_users.chain(of_volumes).chain(state.protection.iter().map(|it| &it.key));
     match all.any(|it| !it.is_empty() && response.contains(it)) {
-        true => Err(Violation::new("A5", format!("a key for a caller without rights: {target}"))),
+        true => Err(Violation::new(
+            Invariant::A5,
+            format!("a key for a caller without rights: {target}"),
+        )),
         false => Ok(()),
     }
 }
@@ -37,7 +44,7 @@ pub fn committed(record: &Audited) -> Judged {
     match record.from == intruder {
         true => {
             let (route, asked) = (&record.route, &record.asked);
-            Err(Violation::new("A5", format!("committed without rights: {route} {asked}")))
+            Err(Violation::new(Invariant::A5, format!("committed without rights: {route} {asked}")))
         }
         false => Ok(()),
     }

@@ -2,6 +2,7 @@
 //! that.
 
 use super::Violation;
+use crate::checks::Invariant;
 use std::time::Duration;
 
 const APPLIED_WITHIN: Duration = Duration::from_secs(1);
@@ -18,7 +19,7 @@ impl Lag {
         match self.0 {
             Some((index, since)) if applied < index && now > since + APPLIED_WITHIN => {
                 let text = format!("the leader has not applied entry {index} since {since:?}");
-                Err(Violation::late("L4", text))
+                Err(Violation::late(Invariant::L4, text))
             }
             _ => Ok(()),
         }

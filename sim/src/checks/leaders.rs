@@ -2,6 +2,7 @@
 //! even over a restart.
 
 use super::{Sample, Violation};
+use crate::checks::Invariant;
 use std::collections::BTreeMap;
 
 /// Leaders seen so far.
@@ -23,7 +24,7 @@ impl Leaders {
         let last = self.last_term.entry(master).or_default();
         if last.0 == disk && term < last.1 {
             return Err(Violation::new(
-                "R7",
+                Invariant::R7,
                 format!("master {} goes back from term {} to {term}", master + 1, last.1),
             ));
         }
@@ -33,7 +34,7 @@ impl Leaders {
         }
         match *self.by_term.entry(term).or_insert(master) {
             other if other != master => Err(Violation::new(
-                "R1",
+                Invariant::R1,
                 format!("masters {} and {} both lead in term {term}", other + 1, master + 1),
             )),
             _ => Ok(()),
@@ -70,13 +71,19 @@ mod tests {
         assert_eq!(leaders.observe(&sample(0, 3, true)), Ok(()));
         assert_eq!(leaders.observe(&sample(1, 4, true)), Ok(()));
         assert_eq!(leaders.observe(&sample(0, 3, true)), Ok(()));
-        assert_eq!(leaders.observe(&sample(2, 3, true)).map_err(|v| v.invariant), Err("R1"));
+        assert_eq!(
+            leaders.observe(&sample(2, 3, true)).map_err(|v| v.invariant),
+            Err(Invariant::R1)
+        );
     }
 
     #[test]
     fn a_term_that_goes_back_is_seen() {
         let mut leaders = Leaders::default();
         assert_eq!(leaders.observe(&sample(0, 3, false)), Ok(()));
-        assert_eq!(leaders.observe(&sample(0, 2, false)).map_err(|v| v.invariant), Err("R7"));
+        assert_eq!(
+            leaders.observe(&sample(0, 2, false)).map_err(|v| v.invariant),
+            Err(Invariant::R7)
+        );
     }
 }

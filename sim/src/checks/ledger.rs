@@ -2,6 +2,7 @@
 //! sequential model. Each must read there what it has really read, and so must every read.
 
 use super::Violation;
+use crate::checks::Invariant;
 use std::collections::BTreeMap;
 
 /// What a transaction does with a record, by its number, or with the counter of IDs.
@@ -106,7 +107,7 @@ impl Ledger {
     /// Judges the history by the attempts that were applied, in their order.
     pub fn check(&self, applied: &[usize]) -> Result<(), Violation> {
         super::ran("ledger");
-        self.replay(applied).map_err(|text| Violation::new("C1", text))
+        self.replay(applied).map_err(|text| Violation::new(Invariant::C1, text))
     }
 
     fn replay(&self, applied: &[usize]) -> Result<(), String> {

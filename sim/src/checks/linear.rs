@@ -5,6 +5,7 @@
 
 use super::Violation;
 use super::exemptions::Exemption;
+use crate::checks::Invariant;
 use crate::run::clients::history::{Event, Op, Outcome, Seen};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -60,7 +61,7 @@ pub fn check(history: &[Event]) -> Result<usize, Violation> {
                     |call: &Call| format!("{:?}-{:?} {:?}", call.begun, call.ended, call.step);
                 let all: Vec<String> = life.calls.iter().map(show).collect();
                 return Err(Violation::new(
-                    "A1",
+                    Invariant::A1,
                     format!("no order explains what was seen of {name}: {}", all.join("; ")),
                 ));
             }

@@ -8,6 +8,7 @@
 
 use super::Violation;
 use super::exemptions::Exemption;
+use crate::checks::Invariant;
 use std::collections::BTreeMap;
 
 /// An entry of a log: its term, and a hash over all of it.
@@ -104,7 +105,7 @@ impl Logs {
                 "entry {commit} of term {} is committed and on {holders} disks, {quorum} are a quorum",
                 entry.term
             );
-            return Err(Violation::new("R4", text));
+            return Err(Violation::new(Invariant::R4, text));
         }
         self.judge_leaders(views)
     }
@@ -116,7 +117,7 @@ impl Logs {
                 "master {} keeps entries of an earlier term behind a later one",
                 view.master + 1
             );
-            return Err(Violation::new("R2", text));
+            return Err(Violation::new(Invariant::R2, text));
         }
         for (index, entry) in &view.entries {
             let known = *self.by_index_and_term.entry((*index, entry.term)).or_insert(entry.hash);
@@ -126,7 +127,7 @@ impl Logs {
                     view.master + 1,
                     entry.term
                 );
-                return Err(Violation::new("R2", text));
+                return Err(Violation::new(Invariant::R2, text));
             }
         }
         Ok(())
@@ -146,7 +147,7 @@ impl Logs {
                     view.master + 1,
                     entry.term
                 );
-                return Err(Violation::new("R5", text));
+                return Err(Violation::new(Invariant::R5, text));
             }
         }
         // The last one is compared again, so that a log that is rewritten is seen.
@@ -177,7 +178,7 @@ impl Logs {
                     view.term,
                     entry.term
                 );
-                return Err(Violation::new("R3", text));
+                return Err(Violation::new(Invariant::R3, text));
             }
         }
         Ok(())
@@ -213,7 +214,7 @@ mod tests {
         }
     }
 
-    fn broken(views: &[&[LogView]]) -> Option<&'static str> {
+    fn broken(views: &[&[LogView]]) -> Option<Invariant> {
         let mut logs = Logs::default();
         views
             .iter()
@@ -241,16 +242,19 @@ mod tests {
         let held = [view(0, 1, true, 1, &one), view(1, 1, false, 0, &one)];
         assert_eq!(
             broken(&[&[view(0, 1, true, 0, &one), view(1, 1, false, 0, &[(1, 1, 77)])]]),
-            Some("R2")
+            Some(Invariant::R2)
         );
-        assert_eq!(broken(&[&held, &[view(1, 2, true, 0, &[(1, 2, 20)])]]), Some("R3"));
-        assert_eq!(broken(&[&[view(0, 1, true, 1, &one), view(1, 1, false, 0, &[])]]), Some("R4"));
+        assert_eq!(broken(&[&held, &[view(1, 2, true, 0, &[(1, 2, 20)])]]), Some(Invariant::R3));
+        assert_eq!(
+            broken(&[&[view(0, 1, true, 1, &one), view(1, 1, false, 0, &[])]]),
+            Some(Invariant::R4)
+        );
         assert_eq!(
             broken(&[
                 &held,
                 &[view(1, 1, false, 1, &[(1, 2, 20)]), view(2, 1, false, 1, &[(1, 2, 20)])]
             ]),
-            Some("R5")
+            Some(Invariant::R5)
         );
     }
 }

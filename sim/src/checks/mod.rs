@@ -33,6 +33,7 @@ pub mod in_flight;
 pub mod incidents;
 pub mod inodes;
 pub mod intrusion;
+mod invariant;
 pub mod lag;
 pub mod leaders;
 pub mod ledger;
@@ -63,6 +64,8 @@ pub mod versions;
 pub mod views;
 pub mod waits;
 
+pub use invariant::Invariant;
+
 use crate::tally::ran;
 use std::fmt;
 use std::time::Duration;
@@ -70,21 +73,20 @@ use std::time::Duration;
 /// An invariant is broken.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Its number in sim/INVARIANTS.md.
-    pub invariant: &'static str,
+    pub invariant: Invariant,
     pub text: String,
     /// Something did not happen in time. Otherwise something happened that never may.
     pub is_liveness: bool,
 }
 
 impl Violation {
-    pub fn new(invariant: &'static str, text: impl Into<String>) -> Self {
+    pub fn new(invariant: Invariant, text: impl Into<String>) -> Self {
         // A verdict is one line, whatever a reply says.
         Self { invariant, text: text.into().replace('\n', " "), is_liveness: false }
     }
 
     /// A failure of liveness.
-    pub fn late(invariant: &'static str, text: impl Into<String>) -> Self {
+    pub fn late(invariant: Invariant, text: impl Into<String>) -> Self {
         Self { is_liveness: true, ..Self::new(invariant, text) }
     }
 }

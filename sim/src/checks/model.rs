@@ -10,6 +10,7 @@ pub use command::{Command, Names, Role, Verb};
 pub use rules::{Model, Stage};
 
 use super::Violation;
+use crate::checks::Invariant;
 use rules::Expected;
 use serde_json::Value;
 
@@ -74,7 +75,7 @@ impl Possible {
         } else {
             let reply: String = reply.to_string().chars().take(600).collect();
             Err(Violation::new(
-                "A12",
+                Invariant::A12,
                 format!("{command:?} got {reply}; the model allows {expectations:?}"),
             ))
         }

@@ -1,6 +1,7 @@
 //! T8: the last heartbeat of every node has told it the present settings of the cluster and the volumes.
 
 use super::Violation;
+use crate::checks::Invariant;
 use crate::nodes::Kind;
 use cfs_master::model::Volume;
 use cfs_master::state::State;
@@ -15,9 +16,10 @@ pub fn check(state: &State, (kind, addr): (Kind, &str), told: &Value) -> Result<
         told[*key] != **value && !(is_empty(value) && is_empty(&told[*key]))
     };
     match wanted.iter().find(differs) {
-        Some((key, value)) => {
-            Err(Violation::new("T8", format!("{addr} was told {key} {}, not {value}", told[key])))
-        }
+        Some((key, value)) => Err(Violation::new(
+            Invariant::T8,
+            format!("{addr} was told {key} {}, not {value}", told[key]),
+        )),
         None => Ok(()),
     }
 }

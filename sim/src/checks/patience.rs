@@ -3,6 +3,7 @@
 //! answer that the work goes on, the same request begins none.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::api::routing::route::Effect;
 use cfs_master::api::routing::table::find;
 
@@ -13,7 +14,10 @@ pub fn unanswered(target: &str) -> Result<(), Violation> {
     if find(path).is_none_or(|route| route.is_awaited || route.effect != Effect::Change) {
         return Ok(());
     }
-    Err(Violation::late("A7", format!("{target} is not answered before its client repeats it")))
+    Err(Violation::late(
+        Invariant::A7,
+        format!("{target} is not answered before its client repeats it"),
+    ))
 }
 
 /// Judges a request that was repeated at one leader as it was told, and carried out so many times.
@@ -23,7 +27,7 @@ pub fn repeated(target: &str, carried_out: usize) -> Result<(), Violation> {
         return Ok(());
     }
     let text = format!("{target} was repeated to learn its outcome, and done {carried_out} times");
-    Err(Violation::new("A7", text))
+    Err(Violation::new(Invariant::A7, text))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 
 use super::Violation;
 use super::ground::{Ground, RESERVE, Site, distinct, machine};
+use crate::checks::Invariant;
 use cfs_master::model::{Duty, MediaType, Move, PartitionKind, Phase, Volume};
 
 /// The first flaw that is there.
@@ -59,7 +60,7 @@ pub fn hosts(
     ]));
     flaw.map_or(Ok(()), |flaw| {
         Err(Violation::new(
-            "G11",
+            Invariant::G11,
             format!(
                 "a new {kind:?} partition of {} gets {addrs:?}, of which one {flaw}",
                 volume.name
@@ -85,7 +86,7 @@ pub fn refusal(
     // The search does not try every combination of machines.
     match free.iter().find(|it| ground.rules.several_replicas_per_machine && suffices(it)) {
         Some(it) => Err(Violation::new(
-            "G11",
+            Invariant::G11,
             format!(
                 "{} gets no {kind:?} partition, although node set {} has room",
                 volume.name, it.set
@@ -103,7 +104,7 @@ pub fn target(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
         let spares =
             Vec::from_iter(ground.spares((*kind, *partition), from).iter().map(|it| it.addr));
         Err(Violation::new(
-            "G12",
+            Invariant::G12,
             format!(
                 "{} replaces {from:?} in {kind:?} partition {partition} for {actor:?}, and {flaw}; spare: {spares:?}",
                 to.addr

@@ -1,6 +1,7 @@
 //! L1: the deadlines after healing. They are promises to clients; all else is left to `convergence.rs`.
 
 use super::Violation;
+use crate::checks::Invariant;
 use std::time::Duration;
 
 /// Healing to a leader that is ready.
@@ -24,11 +25,11 @@ pub fn check(
     match took {
         Some(took) if took <= within => Ok(()),
         Some(took) => Err(Violation::late(
-            "L1",
+            Invariant::L1,
             format!("{what} took {:.1} s, at most {} s", took.as_secs_f64(), within.as_secs()),
         )),
         None => Err(Violation::late(
-            "L1",
+            Invariant::L1,
             format!("no {what} within {} s: {}", within.as_secs(), pending()),
         )),
     }

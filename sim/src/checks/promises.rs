@@ -6,6 +6,7 @@
 //! * R9 its commit index while it runs.
 
 use super::Violation;
+use crate::checks::Invariant;
 use std::collections::BTreeMap;
 
 /// What a master has promised.
@@ -41,13 +42,13 @@ impl Promises {
                 "master {who} has applied up to {}, committed to {}, and its log ends at {}",
                 now.applied, now.commit, now.last
             );
-            return Err(Violation::new("R6", text));
+            return Err(Violation::new(Invariant::R6, text));
         }
         let Some(before) = self.last.insert(now.master, now) else { return Ok(()) };
         if before.disk == now.disk {
             if now.term < before.term {
                 return Err(Violation::new(
-                    "R7",
+                    Invariant::R7,
                     format!(
                         "the disk of master {who} goes back from term {} to {}",
                         before.term, now.term
@@ -59,12 +60,12 @@ impl Promises {
                     "in term {} master {who} votes for {} and later for {}",
                     now.term, before.vote, now.vote
                 );
-                return Err(Violation::new("R8", text));
+                return Err(Violation::new(Invariant::R8, text));
             }
         }
         if before.start == now.start && now.commit < before.commit {
             return Err(Violation::new(
-                "R9",
+                Invariant::R9,
                 format!("master {who} goes back from commit {} to {}", before.commit, now.commit),
             ));
         }
@@ -96,10 +97,10 @@ mod tests {
         assert_eq!(judge(Promise { term: 4, vote: 0, ..good }), Ok(()));
         assert_eq!(judge(Promise { disk: 8, term: 1, vote: 1, ..good }), Ok(()), "another disk");
         assert_eq!(judge(Promise { start: 2, commit: 4, ..good }), Ok(()), "after a restart");
-        assert_eq!(judge(Promise { applied: 6, ..good }), Err("R6"));
-        assert_eq!(judge(Promise { last: 4, ..good }), Err("R6"));
-        assert_eq!(judge(Promise { term: 2, ..good }), Err("R7"));
-        assert_eq!(judge(Promise { vote: 1, ..good }), Err("R8"));
-        assert_eq!(judge(Promise { commit: 4, ..good }), Err("R9"));
+        assert_eq!(judge(Promise { applied: 6, ..good }), Err(Invariant::R6));
+        assert_eq!(judge(Promise { last: 4, ..good }), Err(Invariant::R6));
+        assert_eq!(judge(Promise { term: 2, ..good }), Err(Invariant::R7));
+        assert_eq!(judge(Promise { vote: 1, ..good }), Err(Invariant::R8));
+        assert_eq!(judge(Promise { commit: 4, ..good }), Err(Invariant::R9));
     }
 }

@@ -2,6 +2,7 @@
 //! began, and nothing that no client had asked for before it ended. An id never changes.
 
 use super::Violation;
+use crate::checks::Invariant;
 use crate::run::clients::history::{Event, Op, Outcome, Seen};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,7 +38,7 @@ pub fn check(history: &[Event]) -> Result<(), Violation> {
                 let known = *ids.entry(&seen.volume).or_insert(id);
                 if known != id {
                     return Err(Violation::new(
-                        "A1",
+                        Invariant::A1,
                         format!("volume {} had id {known}: {event}", seen.volume),
                     ));
                 }
@@ -113,13 +114,13 @@ fn judge_shown(
 ) -> Result<(), Violation> {
     let Some(life) = lives.get(seen.volume.as_str()).filter(|life| life.asked <= ended) else {
         return Err(Violation::new(
-            "A1",
+            Invariant::A1,
             format!("no client had asked for volume {}: {event}", seen.volume),
         ));
     };
     if seen.status == 0 && life.deleted.is_some_and(|at| at < event.begun) {
         return Err(Violation::new(
-            "A1",
+            Invariant::A1,
             format!("volume {} was deleted before this read: {event}", seen.volume),
         ));
     }
@@ -138,7 +139,7 @@ fn judge_hidden(
         && life.delete_begun.is_none_or(|at| at > ended);
     if must && !seen.iter().any(|seen| seen.volume == volume && seen.status == 0) {
         return Err(Violation::new(
-            "A1",
+            Invariant::A1,
             format!("volume {volume} was acknowledged before this read and is not in it: {event}"),
         ));
     }

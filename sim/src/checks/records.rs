@@ -2,6 +2,7 @@
 //! between the request and the answer. A reply that is kept ready may be older by its age.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::env::{Batch, Op};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Damage, Key, Move, PartitionKind, Phase, key};
@@ -269,7 +270,7 @@ impl Records {
         let hang = self.hangs.iter().find(|(begun, ended)| (begun..=ended).contains(&from));
         let from = &hang.map_or(*from, |(begun, _)| begun.saturating_sub(Duration::from_nanos(1)));
         self.compared += records.len() as u64;
-        let violation = |text: String| Err(Violation::new("A1", text));
+        let violation = |text: String| Err(Violation::new(Invariant::A1, text));
         for record in records {
             let name = text(&record[kind.name()]);
             let versions = self.versions.get(&(*kind, name.clone()));

@@ -1,6 +1,7 @@
 //! G2 for records that may outlive their subject: when one is added, the node, volume or partition that it names exists.
 
 use super::{Violation, diff};
+use crate::checks::Invariant;
 use cfs_master::state::State;
 use imbl::OrdMap;
 use std::fmt::Debug;
@@ -38,9 +39,10 @@ fn added<K: Ord + Clone + Debug, V: PartialEq>(
     exists: impl Fn(&K, &V) -> bool,
 ) -> Result<(), Violation> {
     match diff::new(last, now).find(|(key, record)| !exists(key, record)) {
-        Some((key, _)) => {
-            Err(Violation::new("G2", format!("the new record {key:?} in {table} names nothing")))
-        }
+        Some((key, _)) => Err(Violation::new(
+            Invariant::G2,
+            format!("the new record {key:?} in {table} names nothing"),
+        )),
         None => Ok(()),
     }
 }

@@ -2,6 +2,7 @@
 //! and no id is used up.
 
 use super::Violation;
+use crate::checks::Invariant;
 use std::collections::BTreeMap;
 
 /// Nodes by address with their ids, and the last id given, before and after every node has
@@ -20,13 +21,13 @@ pub fn check(before: &Registered, after: &Registered) -> Result<(), Violation> {
                 "node {addr} had id {id} and registered again with {:?}",
                 after.nodes.get(addr)
             );
-            return Err(Violation::new("A3", text));
+            return Err(Violation::new(Invariant::A3, text));
         }
     }
     match before.last_id == after.last_id && before.nodes.len() == after.nodes.len() {
         true => Ok(()),
         false => Err(Violation::new(
-            "A3",
+            Invariant::A3,
             format!("registering again used up ids: {} and then {}", before.last_id, after.last_id),
         )),
     }

@@ -3,6 +3,7 @@
 //! failed either.
 
 use super::Violation;
+use crate::checks::Invariant;
 use std::collections::BTreeSet;
 
 /// Judges a partition that has just come into the metadata. `answered`: nodes that wrote an answer
@@ -16,7 +17,7 @@ pub fn check(
     super::ran("replies");
     match hosts.iter().find(|host| !answered.contains(*host)) {
         Some(host) => Err(Violation::new(
-            "T2",
+            Invariant::T2,
             format!(
                 "{kind} partition {partition} is taken for created on {host}, which never said so"
             ),

@@ -1,6 +1,7 @@
 //! A8: an acknowledged change is seen afterwards, and nothing changes without a request.
 
 use super::Violation;
+use crate::checks::Invariant;
 use crate::run::clients::history::Outcome;
 use serde_json::Value;
 
@@ -31,7 +32,7 @@ impl Setting {
         let Some(sure) = self.sure.as_mut().filter(|sure| *sure != value) else { return Ok(()) };
         let Some(made) = self.in_doubt.iter().position(|asked| asked == value) else {
             let text = format!("{what} was set to {sure}, and is shown as {value}");
-            return Err(Violation::new("A8", text));
+            return Err(Violation::new(Invariant::A8, text));
         };
         *sure = self.in_doubt.swap_remove(made);
         Ok(())

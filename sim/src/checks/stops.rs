@@ -1,6 +1,7 @@
 //! A4: nodes that may stop, by a master's word, leave each of their partitions a majority.
 
 use super::Violation;
+use crate::checks::Invariant;
 
 /// Judges one partition on `hosts`. `is_gone`: the replica there did not work when the master was asked.
 pub fn judge(
@@ -20,7 +21,7 @@ pub fn judge(
         "a master said that {stopping:?} may stop: {partition} would have {left} of {} replicas",
         hosts.len()
     );
-    Err(Violation::new("A4", text))
+    Err(Violation::new(Invariant::A4, text))
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! off the record.
 
 use super::Violation;
+use crate::checks::Invariant;
 use crate::nodes::Kind;
 
 /// A request to add or delete a replica.
@@ -41,7 +42,7 @@ impl Command {
         };
         let kind = if *kind == Kind::Data { "data" } else { "meta" };
         let text = format!("the replica of {kind} partition {partition} on {addr} {untrue}");
-        Err(Violation::new("A9", text))
+        Err(Violation::new(Invariant::A9, text))
     }
 }
 

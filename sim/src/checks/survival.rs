@@ -2,6 +2,7 @@
 //! B2: in the end the records lead to all of it.
 
 use super::{Violation, copies};
+use crate::checks::Invariant;
 use crate::nodes::{Deletion, Kind, NodeView};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{PartitionKey, PartitionKind};
@@ -77,7 +78,7 @@ impl Estate {
         }
         let what = if told { "deletes" } else { "sets aside" };
         Err(Violation::new(
-            "B1",
+            Invariant::B1,
             format!("{addr} {what} {kind:?} partition {partition} of {}", kept.volume),
         ))
     }
@@ -93,7 +94,7 @@ impl Estate {
         for (of @ (kind, id), kept) in &self.0 {
             let wrong = |what: String| {
                 Err(Violation::new(
-                    "B2",
+                    Invariant::B2,
                     format!("{kind:?} partition {id} of {} {what}", kept.volume),
                 ))
             };
@@ -171,13 +172,13 @@ mod tests {
                 told: false,
             })
         };
-        assert_eq!(loses("a", false).unwrap_err().invariant, "B1");
+        assert_eq!(loses("a", false).unwrap_err().invariant, Invariant::B1);
         assert!(
             loses("b", false).is_ok() && loses("c", false).is_ok() && loses("b", true).is_err()
         );
         assert_eq!(
             estate.is_reachable(&State::new(), &[], |_, _| None).unwrap_err().invariant,
-            "B2"
+            Invariant::B2
         );
     }
 }

@@ -1,6 +1,7 @@
 //! T1: a task is sent only by a master that leads, and at most [`SENDS_MAX`] times.
 
 use super::Violation;
+use crate::checks::Invariant;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
@@ -13,7 +14,10 @@ pub fn sent(master: usize, leads: bool) -> Result<(), Violation> {
     if leads {
         return Ok(());
     }
-    Err(Violation::new("T1", format!("master {} does not lead and sends a task", master + 1)))
+    Err(Violation::new(
+        Invariant::T1,
+        format!("master {} does not lead and sends a task", master + 1),
+    ))
 }
 
 /// The tasks seen so far.
@@ -35,7 +39,9 @@ impl Tasks {
         *count += 1;
         match *count <= SENDS_MAX {
             true => Ok(()),
-            false => Err(Violation::new("T1", format!("{node} got task {task} {count} times"))),
+            false => {
+                Err(Violation::new(Invariant::T1, format!("{node} got task {task} {count} times")))
+            }
         }
     }
 }

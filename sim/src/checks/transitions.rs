@@ -3,6 +3,7 @@
 //! decreases, in a split. Between two looks there may be several steps.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::model::{DataPartition, PartitionKind, Task};
 use cfs_master::state::State;
 
@@ -56,7 +57,9 @@ pub fn check(id: u64, before: Option<&Shape>, after: Option<&Shape>) -> Result<(
     };
     match legal {
         true => Ok(()),
-        false => Err(Violation::new("G5", format!("{id} goes from {before:?} to {after:?}"))),
+        false => {
+            Err(Violation::new(Invariant::G5, format!("{id} goes from {before:?} to {after:?}")))
+        }
     }
 }
 
@@ -78,7 +81,7 @@ pub fn replica_count(
     match count == old.replica_num || states.into_iter().any(asks) {
         true => Ok(()),
         false => Err(Violation::new(
-            "G5",
+            Invariant::G5,
             format!("{id} gets {count} replicas, which its volume does not want"),
         )),
     }

@@ -1,6 +1,7 @@
 //! T5: a directory that is over the limit stays stopped on all meta nodes, and a user in all mounts, whoever leads.
 
 use super::Violation;
+use crate::checks::Invariant;
 use crate::nodes::{LIMITED_VOLUME, Order};
 use cfs_master::limits::CHECK_INTERVAL;
 use std::collections::BTreeMap;
@@ -43,7 +44,7 @@ impl Stopped {
         if is_over && !stops && streak.is_committed() {
             let text =
                 format!("{node} lets the tenant of {LIMITED_VOLUME} write again, over the limit");
-            return Err(Violation::new("T5", text));
+            return Err(Violation::new(Invariant::T5, text));
         }
         *streak = if stops { streak.extended(now) } else { Streak::default() };
         Ok(())

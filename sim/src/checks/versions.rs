@@ -1,6 +1,7 @@
 //! R13: every voter can read what the group stores.
 
 use super::Violation;
+use crate::checks::Invariant;
 use cfs_master::state::State;
 
 /// `oldest`: the lowest version that the program of a voter supports.
@@ -11,7 +12,7 @@ pub fn check(state: &State, oldest: u32) -> Result<(), Violation> {
         return Ok(());
     }
     let text = format!("a master of version {oldest} votes in a group of version {version}");
-    Err(Violation::new("R13", text))
+    Err(Violation::new(Invariant::R13, text))
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! writable that take appends, and the bytes that the nodes really hold.
 
 use super::Violation;
+use crate::checks::Invariant;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -33,7 +34,7 @@ pub fn partitions(volume: &str, shown: &Value, truths: &[Truth]) -> Result<(), V
             let text = format!(
                 "partition {id} of {volume} has leader {leader:?}, writable: {writable:?}; clients see {view}"
             );
-            return Err(Violation::new("A11", text));
+            return Err(Violation::new(Invariant::A11, text));
         }
     }
     Ok(())
@@ -45,7 +46,7 @@ pub fn usage(volume: &str, shown: &Value, bytes: u64) -> Result<(), Violation> {
     match shown["UsedSize"] == bytes {
         true => Ok(()),
         false => Err(Violation::new(
-            "A11",
+            Invariant::A11,
             format!("{volume} holds {bytes} bytes; clients see {}", shown["UsedSize"]),
         )),
     }

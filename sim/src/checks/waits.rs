@@ -6,6 +6,7 @@ use super::Violation;
 use super::autopilot::is_in_window;
 use super::ground::Ground;
 use super::slots::is_paused;
+use crate::checks::Invariant;
 use cfs_master::limits::GIB;
 use cfs_master::master::moves::LeftoverKey;
 use cfs_master::model::{Brake, Duty, Move, PartitionKey, PartitionKind, Phase, QuietKind};
@@ -317,7 +318,7 @@ impl Waits {
                 if secs > limit + SLACK {
                     let reason = reason.map_or("nothing".to_owned(), |it| it.to_string());
                     return Err(Violation::late(
-                        "L5",
+                        Invariant::L5,
                         format!("{work:?} has said for {secs} s, not {limit}: {reason}"),
                     ));
                 }

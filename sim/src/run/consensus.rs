@@ -11,6 +11,7 @@ use super::observers::calm::ANSWERS_EVERY;
 use super::observers::observe::Observer;
 use super::setup::cluster::Cluster;
 use super::setup::options::Options;
+use crate::checks::Invariant;
 
 use super::clients::transactions::Clients;
 use super::report::Verdict;
@@ -82,7 +83,8 @@ impl Run {
         self.look_until(options.length).await?;
         self.injector.heal();
         while !self.is_whole() {
-            let (now, missed) = (cluster.world().now(), Violation::late("L1", cluster.roles()));
+            let (now, missed) =
+                (cluster.world().now(), Violation::late(Invariant::L1, cluster.roles()));
             self.observer.planning.convergence.judge(options.length, now, &missed)?;
             self.look_until(now + SEC).await?;
         }

@@ -15,6 +15,7 @@ use super::observers::changes::look_at_hosts;
 use super::report::Verdict;
 use super::setup::incidents::{AWAITS_CRCS, Incident, single_faults};
 use super::setup::options::Options;
+use crate::checks::Invariant;
 use crate::checks::bytes::Bytes;
 use crate::checks::{Violation, copies};
 use crate::nodes::Write;
@@ -138,7 +139,7 @@ impl Run {
             }
             self.pass(2).await?;
         }
-        Err(Violation::late("L6", format!("expected that {what}: {}", self.rig.waits())))
+        Err(Violation::late(Invariant::L6, format!("expected that {what}: {}", self.rig.waits())))
     }
 
     async fn committed(&mut self, state: Arc<State>) -> Judged {

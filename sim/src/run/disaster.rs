@@ -17,6 +17,7 @@ use super::observers::observe::Observer;
 use super::report::Verdict;
 use super::setup::cluster::{Cluster, master_addr};
 use super::setup::options::{Disaster, Options};
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::checks::survival::Estate;
 use crate::http;
@@ -191,7 +192,8 @@ impl Scene {
             let is_harmless = it.what.contains("leaves the raft group") && !is_kept(&it.what);
             !it.what.starts_with("registered as") && !is_harmless
         });
-        let breach = breach.map(|it| Violation::new("B1", format!("{}: {}", it.node, it.what)));
+        let breach =
+            breach.map(|it| Violation::new(Invariant::B1, format!("{}: {}", it.node, it.what)));
         self.watch
             .lock()
             .expect("lock")
@@ -205,7 +207,7 @@ impl Scene {
     fn converges(&self, since: Duration, what: impl Into<String>) -> Result<(), Verdict> {
         self.judge()?;
         let convergence = &mut self.observer.lock().expect("lock").planning.convergence;
-        Ok(convergence.judge(since, self.now(), &Violation::late("B2", what))?)
+        Ok(convergence.judge(since, self.now(), &Violation::late(Invariant::B2, what))?)
     }
 
     async fn state(&self) -> Arc<State> {

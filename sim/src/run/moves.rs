@@ -25,6 +25,7 @@ use super::observers::variety;
 use super::report::Verdict;
 use super::setup::options::Options;
 use super::setup::parts::LATE_MAX;
+use crate::checks::Invariant;
 use crate::checks::cluster_state::{self, TakenOff};
 use crate::checks::waits::Work;
 use crate::checks::{Violation, at_rest, deletions};
@@ -274,7 +275,7 @@ impl Run<'_> {
         scene.world.sleep(LOOK_EVERY).await;
         scene.found.lock().expect("lock").clone().map_or(Ok(()), Err)?;
         if let Some(breach) = scene.fleet.breaches().first() {
-            return Err(Violation::new("T3", format!("{}: {}", breach.node, breach.what)));
+            return Err(Violation::new(Invariant::T3, format!("{}: {}", breach.node, breach.what)));
         }
         let (state, now) = (scene.state(), scene.world.now());
         let is_over = |it: &Planned| now < it.at || now > it.at + it.lasts + 3 * LOOKS_DEAD_FOR;

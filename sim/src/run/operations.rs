@@ -37,6 +37,7 @@ use super::observers::observe::Observer;
 use super::report::Verdict;
 use super::setup::chores::Chore;
 use super::setup::options::Options;
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::tally;
 use crate::world::World;
@@ -92,7 +93,7 @@ impl Desk {
     }
 
     pub async fn ends_well(&mut self) -> Judged {
-        (self.fails_over, self.invariant) = (false, "O8");
+        (self.fails_over, self.invariant) = (false, Invariant::O8);
         self.is_healthy_again().await?;
         self.events_are_true().await
     }

@@ -9,6 +9,7 @@ use crate::api::routing::params::{Params, parse};
 use crate::api::routing::reply::{ACCEPT_ENCODING, Reply};
 use crate::api::routing::request::Ctx;
 use crate::api::routing::route::*;
+use crate::master::nodes::releases::Client;
 use crate::master::volumes::mounts;
 use crate::model::{Volume, VolumeType};
 use crate::mutants::mutant;
@@ -172,17 +173,12 @@ fn is_mount(ctx: &Ctx, p: &Params) -> bool {
 async fn note_mount(ctx: &Ctx, volume: &str, is_current: bool) {
     let (master, agent, now) =
         (&ctx.master, ctx.header("user-agent"), ctx.master.env.wall().secs());
-    let program = format!("{volume} {}", ctx.asker.addr);
-    match is_current {
-        true => master.client_releases.hear(&program, agent, now),
-        false => master.client_releases.hear_old_client(&program, agent, now),
-    }
-    if local_clients::is_news(&master.state(), &ctx.said_addr(), now) {
-        let stored = master.edit_autopilot("local clients", |it| it.local_client_seen = Some(now));
-        if let Err(why) = stored.await {
-            tracing::info!(%why, "failed to record a client on a data node's machine: will retry");
-        }
-    }
+    let addr = ctx.asker.addr.to_string();
+    master.client_releases.hear_client(
+        Client { volume: volume.to_owned(), addr, is_old: !is_current },
+        agent,
+        now,
+    );
 }
 
 /// The client's text in `/getAllClients`.

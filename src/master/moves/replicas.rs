@@ -19,6 +19,7 @@ use crate::plan::moves::gate::{Basis, permit};
 use crate::plan::moves::precedence::{Rank, yields};
 use crate::plan::moves::{ASK_AGAIN_AFTER, Answer, allowed};
 use crate::state::{State, Txn};
+use crate::wire::reply::Lack;
 use crate::wire::reply::{ApiError, errors};
 use std::time::Duration;
 
@@ -289,7 +290,7 @@ fn ended(state: &State, number: u64) -> Option<Result<(), ApiError>> {
             Err(errors::META_PARTITION_NOT_EXISTS)
         }
         Ending::PartitionGone => Err(errors::DATA_PARTITION_NOT_EXISTS),
-        Ending::Failed | Ending::Cancelled if past.last.error == errors::NO_LEADER.msg => {
+        Ending::Failed | Ending::Cancelled if past.last.lack == Some(Lack::Leader) => {
             Err(errors::NO_LEADER)
         }
         Ending::Cancelled if past.last.error.is_empty() => {

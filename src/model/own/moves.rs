@@ -12,6 +12,7 @@ use crate::ids::{NodeId, NodeSetId, PartitionId, Term, VolumeId};
 use crate::key::{Key, PartitionKind};
 use crate::record::{JsonRecord, is_unset, record};
 use crate::wire::peer::Peer;
+use crate::wire::reply::{ApiError, Lack};
 use serde::{Deserialize, Serialize};
 
 /// The goal of a move.
@@ -180,6 +181,8 @@ record! {
         failures: u32 = "failures";
         /// The last failure.
         error: String = "error";
+        /// What the move lacked then.
+        lack: Option<Lack> = "lack", unless is_unset;
         steps: Vec<StepTaken> = "steps";
         /// The bytes are compared even where applied indexes prove the copy.
         verifies_bytes: bool = "verifies-bytes", unless is_unset;
@@ -231,6 +234,11 @@ impl Move {
             _ => self.transfer.evidence.is_none(),
         };
         Some(self.to.addr.as_str()).filter(|to| is_unverified && !to.is_empty())
+    }
+
+    pub fn note_failure(&mut self, why: &ApiError) {
+        self.error = why.to_string();
+        self.lack = why.lack();
     }
 
     #[must_use]

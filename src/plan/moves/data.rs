@@ -19,12 +19,13 @@ use crate::cluster::capability::may_copy;
 use crate::cluster::replica_life::Life;
 use crate::integrity::copies::{is_complete, may_hold_only_version, may_lead, renewal_secs};
 use crate::model::{Cause, DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
-use crate::moves::fence::{self, APPENDS_CONTINUE};
+use crate::moves::fence;
 use crate::moves::waits::Reason;
 use crate::mutants::mutant;
 use crate::volumes::partition::{is_stuck, life, may_be_loading};
 use crate::volumes::volume::may_be_removed;
 use crate::wire::reply::ApiError;
+use crate::wire::reply::Lack;
 use std::time::Duration;
 
 type View<'a> = MoveOf<'a, DataPartition>;
@@ -151,7 +152,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
         && life(cluster, dp, &mv.from) == Life::Dead;
     let between = if from_is_gone || has_died {
         attempts::pause_while_lacking(mv)
-    } else if mv.error == APPENDS_CONTINUE && fence::must_leave_first(cluster, dp, mv) {
+    } else if mv.lack == Some(Lack::PauseOfAppends) && fence::must_leave_first(cluster, dp, mv) {
         BEGIN_AFTER_SECS
     } else {
         RETRY_AFTER_SECS

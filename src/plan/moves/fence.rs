@@ -16,14 +16,20 @@ use crate::moves::allowed::is_healthy;
 use crate::mutants::mutant;
 use crate::state::State;
 use crate::volumes::local_clients;
+use crate::wire::reply::ApiError;
+use crate::wire::reply::Lack;
 use std::time::Duration;
 
 /// Linux refuses a TCP connection to the broadcast address at once, without sending a packet.
 pub const ADDRESS: &str = "255.255.255.255:1";
 
 /// Why an attempt fails beside an open file.
-pub const APPENDS_CONTINUE: &str =
-    "a client keeps appending to an open file, which nodes older than v3.5.2 cannot refuse";
+pub fn appends_continue() -> ApiError {
+    ApiError::internal(
+        "a client keeps appending to an open file, which nodes older than v3.5.2 cannot refuse",
+    )
+    .for_lack_of(Lack::PauseOfAppends)
+}
 
 /// One of these nodes has no repairing flag.
 pub fn is_needed(reports: &Reports, nodes: impl IntoIterator<Item = impl AsRef<str>>) -> bool {

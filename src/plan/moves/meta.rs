@@ -28,6 +28,7 @@ use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
 use crate::moves::waits::Reason;
 use crate::volumes::partition::{Partition, life, runs_raft};
 use crate::volumes::volume::may_be_removed;
+use crate::wire::reply::Lack;
 
 use crate::wire::reply::{ApiError, errors};
 use std::time::Duration;
@@ -99,7 +100,7 @@ impl Movable for MetaPartition {
     fn change(&mut self, change: &MoveChange, mv: &mut Move, stamp: &Stamp, effect: &mut Effect) {
         let mp = self;
         if let Some(why) = change.why() {
-            mv.error = why.to_string();
+            mv.note_failure(why);
         }
         match change {
             MoveChange::Begin { to, .. } => {
@@ -252,7 +253,9 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Action {
         }
         Err(why) => return give_up(why.into()),
     };
-    let Some(leader) = view.leader() else { return give_up(errors::NO_LEADER) };
+    let Some(leader) = view.leader() else {
+        return give_up(errors::NO_LEADER.for_lack_of(Lack::Leader));
+    };
     // A leader that removes itself announces that only once. Beside a dead member, those that miss it
     // lose quorum permanently.
     let is_short = mp.hosts.iter().any(|host| !lives(host));

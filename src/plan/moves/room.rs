@@ -6,6 +6,7 @@ use crate::integrity::copies::ended_within;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, Move, PartitionKind, Phase};
 use crate::placement::eligibility::{Force, of_disk};
+use crate::wire::node_error::NodeError;
 use crate::wire::reply::{ApiError, Lack};
 use crate::wire::report::DiskStat;
 use std::collections::BTreeMap;
@@ -26,7 +27,7 @@ pub(crate) const RESERVED_WITHIN: Duration = Duration::from_secs(120);
 
 /// The node's refusal, or that of [`Incoming::full_disks`].
 pub(crate) fn lacks_room(why: &ApiError) -> bool {
-    why.msg.contains("No disk space to create a data partition") || why.lacks(Lack::DiskSpace)
+    NodeError::NoDiskSpace.is_in(&why.msg) || why.lacks(Lack::DiskSpace)
 }
 
 /// A small disk of this node, or of any that is not a host, may look full because of a move: while a new replica is

@@ -3,6 +3,7 @@
 //! A suggested command is accepted, as its dry run has said, and is not needed again. If no command is needed, the
 //! nodes have all replicas again within twice the stated time.
 
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::checks::ground::is_in_maintenance;
 use crate::checks::incidents::items;
@@ -33,7 +34,7 @@ pub trait Site {
 }
 
 fn broken(text: String) -> Violation {
-    Violation::new("O20", text)
+    Violation::new(Invariant::O20, text)
 }
 
 /// Returns when all is healed, or what is left needs hands: nodes to start or add, or disks to replace.

@@ -1,5 +1,6 @@
 //! A client that downloads a backup from any master at any moment.
 
+use crate::checks::Invariant;
 use crate::checks::{Violation, backups};
 use crate::http;
 use crate::run::faults::crash_point::STATE_DIR;
@@ -35,7 +36,8 @@ async fn download(env: &Env, cluster: &Cluster, n: usize) -> Result<(), Violatio
     if !file.starts_with(&GZIP_MAGIC) || was_damaged || cluster.damaged() == Some(n) {
         return Ok(());
     }
-    let backup = Backup::read(&file).map_err(|why| Violation::new("B3", why.to_string()))?;
+    let backup =
+        Backup::read(&file).map_err(|why| Violation::new(Invariant::B3, why.to_string()))?;
     let store = cluster.world().disk(cluster.masters()[n]).read(Path::new(STATE_DIR));
     backups::check(&backup.pairs, store.unwrap_or_default())
 }

@@ -2,6 +2,7 @@
 
 use super::open_file::OpenFile;
 use super::selector::{Partition, Selector};
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::nodes::Fleet;
 use crate::run::setup::cluster::{Cluster, master_addr};
@@ -90,7 +91,7 @@ impl Mount {
                     .lock()
                     .expect("lock")
                     .work(cluster.fleet())
-                    .map_err(|it| Violation::new("O17", it))?;
+                    .map_err(|it| Violation::new(Invariant::O17, it))?;
                 env.sleep(WRITES_EVERY).await;
             }
         };
@@ -114,8 +115,9 @@ impl Mount {
     pub async fn view(&mut self) -> Result<Vec<Partition>, Violation> {
         let first = self.stream.below(self.cluster.masters().len() as u64) as usize;
         let mut view = self.ask(&format!("/client/partitions?name={}", self.volume), first).await?;
-        serde_json::from_value(view["DataPartitions"].take())
-            .map_err(|why| Violation::new("O17", format!("a mount gets no partitions: {why}")))
+        serde_json::from_value(view["DataPartitions"].take()).map_err(|why| {
+            Violation::new(Invariant::O17, format!("a mount gets no partitions: {why}"))
+        })
     }
 
     /// Asks this master, and then all in order, until one responds with status 200.
@@ -143,6 +145,6 @@ impl Mount {
                 break;
             }
         }
-        Err(Violation::new("O17", format!("no master serves {target}")))
+        Err(Violation::new(Invariant::O17, format!("no master serves {target}")))
     }
 }

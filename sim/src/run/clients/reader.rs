@@ -1,6 +1,7 @@
 //! A client that reads records all the time, from any master, and has each answer judged.
 
 use super::mount::REFRESHES_EVERY;
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::checks::records::{Kind, Shown};
 use crate::http::{self, query};
@@ -136,7 +137,7 @@ impl Look {
         }
         if self.path == "/client/partitions" && answer.view_age + REFRESHES_EVERY > HOSTS_AGE_MAX {
             watch.judge(Err(Violation::new(
-                "O18",
+                Invariant::O18,
                 format!("{server} serves hosts of age {:?}", answer.view_age),
             )));
         }

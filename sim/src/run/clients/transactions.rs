@@ -3,6 +3,7 @@
 //! A record is a zone, whose limit holds the attempt that has written it. Each attempt that writes also
 //! leaves a record of its own, which nobody reads: its revision tells where the attempt is in the log.
 
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::checks::ledger::{Access, Ledger, Outcome};
 use crate::run::clients::history::Op;
@@ -122,7 +123,7 @@ impl Clients {
                 let text = format!(
                     "a confirmed read misses entry {newest}, which a leader had applied before"
                 );
-                self.stale.get_or_init(|| Violation::new("C1", text));
+                self.stale.get_or_init(|| Violation::new(Invariant::C1, text));
             }
             *self.answered.lock().expect("lock") = self.cluster.world().now();
             self.ledger().end(op, Outcome::Read(read_all(&master.state())));

@@ -2,6 +2,7 @@
 
 use super::mount::{Mount, REFRESHES_EVERY, WRITES_EVERY};
 use super::selector::Partition;
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::checks::incidents::items;
 use crate::run::faults::fault::Fault;
@@ -79,7 +80,7 @@ async fn write(mut mount: Mount) -> Option<Violation> {
                 "writes to {} have failed for {failed_secs} s, but health has the incidents {}",
                 mount.volume, said["Incidents"]
             );
-            return Some(Violation::new("O18", what));
+            return Some(Violation::new(Invariant::O18, what));
         }
         if failed_secs >= NOTICED_SECS && failed_secs % ASKS_EVERY_SECS == 0 {
             health = mount.ask("/health?format=json", cluster.leader()?).await.ok()?;

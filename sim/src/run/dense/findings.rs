@@ -2,6 +2,7 @@
 //! good one. T14: damage that nodes can show is found, and stays known.
 
 use super::{Judged, Run, SEC};
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::checks::bytes::{has, lacks};
 use crate::checks::diff::written;
@@ -96,7 +97,9 @@ impl Run {
             return Ok(());
         };
         match now > *self.told.misled.entry(id).or_insert(now) + 45 * SEC {
-            true => Err(Violation::new("T13", format!("clients of partition {id} {what}"))),
+            true => {
+                Err(Violation::new(Invariant::T13, format!("clients of partition {id} {what}")))
+            }
             false => Ok(()),
         }
     }
@@ -180,7 +183,10 @@ impl Run {
             self.pass(if scrubs { 70 } else { 10 }).await?;
         }
         let when = if scrubs { "after a deep scrub" } else { "after a power loss or a copy" };
-        Err(Violation::new("T14", format!("{missing:?} is damaged, and not listed {when}")))
+        Err(Violation::new(
+            Invariant::T14,
+            format!("{missing:?} is damaged, and not listed {when}"),
+        ))
     }
 
     /// The wrong pages that another replica, all CRCs or an earlier finding show.
@@ -230,7 +236,7 @@ impl Run {
             let is_moving = !self.state.moves.is_empty() || !self.state.leftovers.is_empty();
             if is_kept && !is_moving && !listed.contains(addr) {
                 return Err(Violation::late(
-                    "T4",
+                    Invariant::T4,
                     format!("{addr} keeps a backup of partition {id} that is not listed"),
                 ));
             }

@@ -2,6 +2,7 @@
 
 use super::rig::OWNER;
 use super::{Judged, Run};
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::nodes::Write;
 use crate::run::setup::incidents::{Incident, Job, Stage};
@@ -44,7 +45,7 @@ impl Run {
             .filter(|_| was_calm && matches!(job, Job::MoveFirst | Job::MoveLast | Job::Delete))
         {
             Some(past) => Err(Violation::late(
-                "T4",
+                Invariant::T4,
                 format!("a move fails without a fault: {}", past.last.error),
             )),
             None => Ok(()),

@@ -1,6 +1,7 @@
 //! All masters stop at any moment. New ones import their stores, and finish what was in progress.
 
 use super::{SEC, Scene, go_leader};
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::checks::survival::Estate;
 use crate::run::faults::crash_point::{CrashPoint, STATE_DIR};
@@ -87,7 +88,11 @@ impl Scene {
                 self.pause(SEC * 5).await;
                 continue;
             };
-            return Err(Violation::new("B4", format!("a master {wrong} beside a Go leader")).into());
+            return Err(Violation::new(
+                Invariant::B4,
+                format!("a master {wrong} beside a Go leader"),
+            )
+            .into());
         }
         self.cluster.world().kill(rival, *self.stream.pick(&[Crash::Process, Crash::Power]));
         self.faults_end = self.faults_end.max(self.now() + NOTICED_WITHIN);

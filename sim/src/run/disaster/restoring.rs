@@ -2,6 +2,7 @@
 
 use super::daily::{OWNER, VOLUMES};
 use super::{SEC, Scene};
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::checks::survival::Estate;
 use crate::nodes::Kind;
@@ -77,7 +78,7 @@ impl Scene {
             held.iter().find(|(addr, id)| !self.cluster.fleet().keeps(addr, *id))
         {
             let what = format!("{addr} has lost its backup of partition {id} with the masters");
-            return Err(Violation::new("T12", what).into());
+            return Err(Violation::new(Invariant::T12, what).into());
         }
         self.restart_all_in_turn().await?;
         self.all_is_reachable().await
@@ -342,7 +343,7 @@ impl Scene {
             .chain(state.meta_partitions_of_volume(id).map(|it| (Kind::Meta, it.partition_id.0)));
         match new.find(|it| held.contains(it)) {
             Some(twice) => Err(Verdict::from(Violation::new(
-                "B2",
+                Invariant::B2,
                 format!("the id of {twice:?} is given twice"),
             ))),
             None => Ok(()),

@@ -1,6 +1,7 @@
 //! Judges a run after its faults have ended: all come back, agree, and finish what was begun.
 
 use super::{LOOK_EVERY, Run};
+use crate::checks::Invariant;
 use crate::checks::exemptions::Exemption;
 use crate::checks::repeat::{self, Registered};
 use crate::checks::{
@@ -111,10 +112,9 @@ impl Run {
         if let Some(violation) = self.villain.found().or(self.history.found()) {
             return Err(violation.into());
         }
-        let (_, state) = self
-            .cluster
-            .ready_leader()
-            .ok_or_else(|| Verdict::from(Violation::late("L1", "the leader is gone again")))?;
+        let (_, state) = self.cluster.ready_leader().ok_or_else(|| {
+            Verdict::from(Violation::late(Invariant::L1, "the leader is gone again"))
+        })?;
         let judged = state.volumes.values().filter(|volume| is_in_history(&volume.name));
         let present =
             judged.map(|volume| (volume.name.clone(), u64::from(volume.status.0))).collect();
@@ -124,7 +124,7 @@ impl Run {
         self.judged = linear::check(&history)? as u64;
         match self.cluster.fleet().breaches().first() {
             Some(breach) => Err(Verdict::from(Violation::new(
-                "T3",
+                Invariant::T3,
                 format!("{}: {}", breach.node, breach.what),
             ))),
             None => Ok(()),
@@ -148,9 +148,10 @@ impl Run {
 
     /// T4. Operations that were delayed before healing may still come.
     fn agrees(&self) -> Result<(), Violation> {
-        let (_, state) = self.cluster.ready_leader().ok_or(Violation::late("L1", "no leader"))?;
+        let (_, state) =
+            self.cluster.ready_leader().ok_or(Violation::late(Invariant::L1, "no leader"))?;
         match self.cluster.fleet().is_late() {
-            true => Err(Violation::late("T4", "an operation is still delayed")),
+            true => Err(Violation::late(Invariant::T4, "an operation is still delayed")),
             false => Agreement::of(
                 &state,
                 self.cluster.fleet(),
@@ -172,7 +173,7 @@ impl Run {
         let is_told = told == [self.options.meta_nodes; 2];
         is_told
             .then_some(())
-            .ok_or(Violation::late("T5", format!("the tenant of {LIMITED_VOLUME} {what}")))
+            .ok_or(Violation::late(Invariant::T5, format!("the tenant of {LIMITED_VOLUME} {what}")))
     }
 
     /// L2: at rest nothing grows. The autopilot may start a move at any time, and then the rest begins again.
@@ -191,7 +192,7 @@ impl Run {
                 self.observer.planning.convergence.judge(
                     since,
                     now,
-                    &Violation::late("L2", "no rest"),
+                    &Violation::late(Invariant::L2, "no rest"),
                 )?;
             } else if now >= last.1 + SETTLES_WITHIN + RESTS_FOR {
                 break;
@@ -209,7 +210,10 @@ impl Run {
         for ((what, before, more), (_, after, _)) in before.into_iter().zip(lowest) {
             bounds::at_rest(what, before, after, more).map_err(|grown| {
                 let new = &self.stored_keys() - &keys;
-                Verdict::from(Violation::new("L2", format!("{}; new keys: {new:?}", grown.text)))
+                Verdict::from(Violation::new(
+                    Invariant::L2,
+                    format!("{}; new keys: {new:?}", grown.text),
+                ))
             })?;
         }
         Ok(())
@@ -245,13 +249,16 @@ impl Run {
     /// Every master is in the group and has applied what the leader has.
     fn all_are_back(&self) -> Result<(), Violation> {
         let is_back = self.operator.busy_with().is_none() && self.cluster.is_together();
-        is_back.then_some(()).ok_or_else(|| Violation::late("L1", self.cluster.roles()))
+        is_back.then_some(()).ok_or_else(|| Violation::late(Invariant::L1, self.cluster.roles()))
     }
 
     fn is_upgraded(&self) -> Result<(), Violation> {
         match self.observer.newest().group_version() {
             NEXT_VERSION => Ok(()),
-            old => Err(Violation::late("R13", format!("upgraded masters stay at version {old}"))),
+            old => Err(Violation::late(
+                Invariant::R13,
+                format!("upgraded masters stay at version {old}"),
+            )),
         }
     }
 
@@ -264,7 +271,7 @@ impl Run {
                 http::call(env, &server, Method::GET, path, Bytes::new(), by, by).await
             {
                 let text = format!("master {} does not answer: {error}", n + 1);
-                return Err(Verdict::from(Violation::late("L1", text)));
+                return Err(Verdict::from(Violation::late(Invariant::L1, text)));
             }
         }
         Ok(())
@@ -300,7 +307,7 @@ impl Run {
             }
             self.look_until(self.world().now() + LOOK_EVERY).await?;
         }
-        Err(Verdict::from(Violation::late("L1", "the masters never hold the same")))
+        Err(Verdict::from(Violation::late(Invariant::L1, "the masters never hold the same")))
     }
 
     /// A3: every node registers once more.
@@ -314,7 +321,7 @@ impl Run {
             }
             self.look_until(self.world().now() + ASK_EVERY).await?;
             let (Some(before), Some(after)) = (before, self.registered()) else {
-                let gone = Violation::late("L1", "the leader is gone again");
+                let gone = Violation::late(Invariant::L1, "the leader is gone again");
                 return Err(gone.into());
             };
             // The last requests of clients make volumes, which take ids too.

@@ -1,6 +1,7 @@
 //! L1 in the midst of a run: without a fault of the masters their leader stays and answers, whatever
 //! clients ask and storage nodes do.
 
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use std::time::Duration;
 
@@ -55,16 +56,16 @@ impl Calm {
         };
         if now > answered.max(since + SETTLED_AFTER) + every {
             let text = format!("the leader answers nothing since {answered:?}, without a fault");
-            return Err(Violation::late("L1", text));
+            return Err(Violation::late(Invariant::L1, text));
         }
         let Some(leader) = leader else {
-            return Err(Violation::late("L1", "no master leads, without a fault"));
+            return Err(Violation::late(Invariant::L1, "no master leads, without a fault"));
         };
         match *self.leader.get_or_insert(leader) {
             before if before == leader => Ok(()),
             before => {
                 let text = format!("master {} leads after master {}", leader + 1, before + 1);
-                Err(Violation::late("L1", text + ", without a fault"))
+                Err(Violation::late(Invariant::L1, text + ", without a fault"))
             }
         }
     }

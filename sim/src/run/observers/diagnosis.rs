@@ -1,5 +1,6 @@
 //! Compares what the masters tell operators, clients and nodes with what is.
 
+use crate::checks::Invariant;
 use crate::checks::agreement::Replicas;
 use crate::checks::diagnosis::{Truth, wrong};
 use crate::checks::{Violation, copies, incidents, orders, views};
@@ -23,7 +24,7 @@ const VOLUMES_COMPARED: usize = 8;
 
 /// Judges what operators, nodes and clients are told. `lost`: storage nodes that are gone permanently.
 pub async fn judge(env: &Env, cluster: &Cluster, lost: &[String]) -> Result<(), Violation> {
-    let (_, state) = cluster.ready_leader().ok_or(Violation::new("A6", "no leader"))?;
+    let (_, state) = cluster.ready_leader().ok_or(Violation::new(Invariant::A6, "no leader"))?;
     let fleet = cluster.fleet();
     for (kind, addr) in fleet.kinds().iter().filter(|(_, addr)| !lost.contains(addr)) {
         orders::check(&state, (*kind, addr), &fleet.orders(addr))?;
@@ -40,7 +41,7 @@ pub async fn judge(env: &Env, cluster: &Cluster, lost: &[String]) -> Result<(), 
         _ => vec!["no answer".to_owned()],
     };
     if !errors.is_empty() {
-        return Err(Violation::new("A6", errors.join("; ")));
+        return Err(Violation::new(Invariant::A6, errors.join("; ")));
     }
     let nodes = fleet.dump();
     for volume in state.volumes.values().filter(|it| !it.is_deleted()).take(VOLUMES_COMPARED) {

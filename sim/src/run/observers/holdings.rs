@@ -1,5 +1,6 @@
 //! The replicas that nodes hold, those that they should hold, and pending work of the masters.
 
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::checks::agreement::{self, Replica, Replicas};
 use crate::checks::copies;
@@ -175,7 +176,7 @@ impl Agreement {
     /// T4. A comparison that passes counts as the final one of its run.
     pub fn verdict(&self) -> Result<(), Violation> {
         if !self.differences.is_empty() {
-            return Err(Violation::late("T4", self.differences.join("; ")));
+            return Err(Violation::late(Invariant::T4, self.differences.join("; ")));
         }
         for case in [Exemption::LostQuorum, Exemption::Standing, Exemption::Discarded] {
             case.applies(self.excused.contains(&case));

@@ -1,5 +1,6 @@
 //! L1 in the midst of a run: while a single master has a fault, the others have a leader.
 
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::run::faults::fault::Fault;
 use std::time::Duration;
@@ -52,7 +53,7 @@ impl Lone {
             false => Ok(()),
             true => {
                 let text = format!("no leader for {} s beside one fault", LEADER_WITHIN.as_secs());
-                Err(Violation::late("L1", text))
+                Err(Violation::late(Invariant::L1, text))
             }
         }
     }

@@ -1,6 +1,7 @@
 //! Reads the masters while they run, and passes their states to the checks.
 
 use super::timely::Timely;
+use crate::checks::Invariant;
 use crate::checks::claims::Claims;
 use crate::checks::cluster_state::TakenOff;
 use crate::checks::convergence::Effort;
@@ -171,7 +172,7 @@ impl Observer {
                     n + 1,
                     sample.term
                 );
-                return Err(Violation::new("R8", text));
+                return Err(Violation::new(Invariant::R8, text));
             }
             self.leaders.observe(&sample)?;
             if cluster.damaged() == Some(n) {
@@ -226,9 +227,9 @@ impl Observer {
         }
         let recount = changes >= RECOUNT_EVERY;
         if recount {
-            state
-                .recount()
-                .map_err(|text| Violation::new("G6", format!("master {}: {text}", n + 1)))?;
+            state.recount().map_err(|text| {
+                Violation::new(Invariant::G6, format!("master {}: {text}", n + 1))
+            })?;
         }
         self.looked.insert(n, (state, if recount { 0 } else { changes + u32::from(changed) }));
         Ok(())

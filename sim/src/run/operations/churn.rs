@@ -5,6 +5,7 @@ mod acts;
 
 use super::Judged;
 use super::desk::{Desk, REPORTED_WITHIN};
+use crate::checks::Invariant;
 use crate::checks::waits::Work;
 use crate::checks::{Violation, copies};
 use crate::nodes::{Kind, Write};
@@ -38,7 +39,7 @@ struct Run<'a> {
 }
 
 pub(super) async fn play(desk: &mut Desk, churn: &Churn) -> Judged {
-    desk.invariant = "O11";
+    desk.invariant = Invariant::O11;
     let replicas = if desk.is_set("faultDomain") { 3 } else { churn.replicas };
     desk.create(VOLUME, &format!("dpCount=3&replicaNum={replicas}&{}", desk.zones(false))).await?;
     desk.pass(REPORTED_WITHIN).await?;
@@ -88,7 +89,7 @@ impl Run<'_> {
 
     async fn until(&mut self, what: &str, holds: fn(&Self) -> bool) -> Judged {
         let (since, missed) =
-            (self.desk.now(), Violation::late("O10", format!("expected that {what}")));
+            (self.desk.now(), Violation::late(Invariant::O10, format!("expected that {what}")));
         while !holds(self) {
             self.desk.persist(since, &missed, 1).await?;
             self.look().await?;

@@ -1,6 +1,7 @@
 //! What the operator works with: requests, waiting and verdicts. Times are seconds.
 
 use super::Judged;
+use crate::checks::Invariant;
 use crate::checks::incidents::Past;
 use crate::checks::waits::Work;
 use crate::checks::{Violation, namespace, progress};
@@ -44,7 +45,7 @@ pub struct Desk {
     pub env: Env,
     pub stream: Stream,
     /// The invariant of the chore in hand.
-    pub invariant: &'static str,
+    pub invariant: Invariant,
     /// The leader crashes now and then while the operator waits.
     pub fails_over: bool,
     pub failovers: u32,
@@ -78,7 +79,7 @@ impl Desk {
             options: options.clone(),
             env: world.enter(world.add_host("operator", client_ip(0))).await,
             stream: world.stream(&["operations"]),
-            invariant: "O4",
+            invariant: Invariant::O4,
             fails_over: false,
             failovers: 0,
             writer: Some(Writer::new(options.seed)),
@@ -155,7 +156,10 @@ impl Desk {
             self.observer.look_at_bounds(&cluster)?;
             self.observer.look_at_waits(&cluster)?;
             if let Some(breach) = cluster.fleet().breaches().first() {
-                return Err(Violation::new("T3", format!("{}: {}", breach.node, breach.what)));
+                return Err(Violation::new(
+                    Invariant::T3,
+                    format!("{}: {}", breach.node, breach.what),
+                ));
             }
             namespace::check(&cluster.fleet().lost_names())?;
             self.observer.look_at_inodes(cluster.fleet().last_inodes())?;

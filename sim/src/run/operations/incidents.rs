@@ -3,6 +3,7 @@
 use super::Judged;
 use super::desk::{Desk, REPORTED_WITHIN};
 use super::truth::HEALTH;
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::checks::incidents::items;
 use crate::nodes::Kind;
@@ -26,7 +27,9 @@ fn numbers_before(text: &Value, word: &str) -> Vec<u64> {
 impl Desk {
     pub(super) async fn events_are_true(&mut self) -> Judged {
         let events = self.order(EVENTS).await?;
-        self.past.contradicts(&events).map_or(Ok(()), |text| Err(Violation::new("O16", text)))
+        self.past
+            .contradicts(&events)
+            .map_or(Ok(()), |text| Err(Violation::new(Invariant::O16, text)))
     }
 
     pub(super) async fn count_events(&mut self, kind: &str, addr: &str) -> Judged<usize> {

@@ -2,6 +2,7 @@
 
 use super::Judged;
 use super::desk::{Desk, REPORTED_WITHIN};
+use crate::checks::Invariant;
 use crate::checks::Violation;
 use crate::checks::incidents::items;
 use crate::nodes::{Damage, Kind};
@@ -260,7 +261,7 @@ impl Desk {
             self.mount().start().await?;
             let took = self.now() - began;
             if took > MOUNTS_WITHIN {
-                return Err(Violation::new("O17", format!("a new mount takes {took:?}")));
+                return Err(Violation::new(Invariant::O17, format!("a new mount takes {took:?}")));
             }
             self.pass(3).await?;
         }

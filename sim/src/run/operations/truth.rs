@@ -2,6 +2,7 @@
 
 use super::desk::{CHECKED_WITHIN, Desk};
 use super::{Judged, VOLUME};
+use crate::checks::Invariant;
 use crate::checks::{Violation, at_rest};
 use crate::nodes::{Kind, NodeView};
 use crate::run::observers::diagnosis;
@@ -111,7 +112,7 @@ impl Desk {
         if self.state().volumes.len() == 1 {
             self.tolerates_what_it_says().await?;
         }
-        self.state().recount().map_err(|text| Violation::new("G6", text))?;
+        self.state().recount().map_err(|text| Violation::new(Invariant::G6, text))?;
         let since = self.now();
         while let Err(missed) = self.agrees() {
             self.persist(since, &missed, 1).await?;

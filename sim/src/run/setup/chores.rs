@@ -3,6 +3,7 @@
 use super::churn::Churn;
 use super::options::{Disaster, Options, Profile};
 use super::variants;
+use crate::checks::Invariant;
 use crate::run::clients::history::Op;
 use crate::run::setup::workload::Step;
 use crate::world::entropy::Stream;
@@ -73,23 +74,23 @@ impl Chore {
     };
 
     /// The invariant that judges its outcome.
-    pub fn invariant(self) -> &'static str {
+    pub fn invariant(self) -> Invariant {
         use Chore::*;
         match self {
-            DrainNode | DrainDisk | BreakDisk | DrainMetaNode => "O1",
-            Scrub => "O2",
-            Restart | SilenceLeader => "O3",
-            Place | UseRacks => "O4",
-            Fill => "O5",
-            Protect | Encrypt => "O6",
-            HealNode | EvenOut => "O10",
-            SetQuotas => "O12",
-            CleanUp => "O13",
-            SlowDown => "O15",
-            TellOutage => "O16",
-            Planned => "O17",
-            Overload => "O19",
-            Hazard => "O21",
+            DrainNode | DrainDisk | BreakDisk | DrainMetaNode => Invariant::O1,
+            Scrub => Invariant::O2,
+            Restart | SilenceLeader => Invariant::O3,
+            Place | UseRacks => Invariant::O4,
+            Fill => Invariant::O5,
+            Protect | Encrypt => Invariant::O6,
+            HealNode | EvenOut => Invariant::O10,
+            SetQuotas => Invariant::O12,
+            CleanUp => Invariant::O13,
+            SlowDown => Invariant::O15,
+            TellOutage => Invariant::O16,
+            Planned => Invariant::O17,
+            Overload => Invariant::O19,
+            Hazard => Invariant::O21,
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::master::replicas::replica::on;
 use crate::model::own::move_details::Proof;
 use crate::model::{Move, Phase, Settling, Task};
 use crate::mutants::mutant;
-use crate::plan::moves::fence::{self, APPENDS_CONTINUE};
+use crate::plan::moves::fence;
 use crate::plan::moves::{MoveChange, Reached};
 use crate::plan::volumes::data_partition::live_hosts;
 use crate::wire::reply::ApiError;
@@ -52,7 +52,7 @@ async fn watch(master: &Master, mv: &Move, term: Term) {
     let target = Target { master, mv, from: &from };
     let Ok(bytes) = largest(target).await else { return };
     if is_current() && note_size(target, bytes) {
-        let why = ApiError::internal(APPENDS_CONTINUE);
+        let why = fence::appends_continue();
         change_move(master, mv, MoveChange::Reject { why }, term).await;
         master.moves.tell();
     }
@@ -79,7 +79,7 @@ pub(super) async fn guard(
             return Ok(reached);
         }
     }
-    Ok(Reached::Flawed(ApiError::internal(APPENDS_CONTINUE)))
+    Ok(Reached::Flawed(fence::appends_continue()))
 }
 
 /// Precedes each request to remove the old replica of a verified move, which may be long after the verification.
@@ -93,7 +93,7 @@ pub(crate) async fn confirm(master: &Master, mv: &Move) -> Result<(), ApiError> 
     let target = Target { master, mv, from: &from };
     if note_size(target, largest(target).await?) {
         record(target, Settling::default(), Proof::default()).await?;
-        return Err(ApiError::internal(APPENDS_CONTINUE));
+        return Err(fence::appends_continue());
     }
     Ok(())
 }

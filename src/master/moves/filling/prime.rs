@@ -13,6 +13,7 @@ use crate::plan::cluster::capability::DIRECTED_START;
 use crate::plan::integrity::copies::known_for_secs;
 use crate::plan::moves::Reached;
 use crate::plan::moves::waits::Reason;
+use crate::wire::node_error::NodeError;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
@@ -32,7 +33,6 @@ pub(super) const RAFT_STARTS_AFTER: Duration = Duration::from_secs(5);
 /// the verification compares more.
 const SNAPSHOT_WITHIN: Duration = Duration::from_millis(2_500);
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
-const END_OF_FILE: &str = "EOF";
 /// The lock that refuses writes.
 const LOCKED_FOR_DELETION: u8 = 2;
 
@@ -87,7 +87,7 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
                 }
                 Err(CallError::Refused { code: ResultCode::DP_REPAIR_ERR, .. }) => {}
                 Err(CallError::Refused { message, .. })
-                    if message.ends_with(END_OF_FILE) && target.lacks(DIRECTED_START) => {}
+                    if NodeError::EndOfFile.is_in(&message) && target.lacks(DIRECTED_START) => {}
                 _ => is_empty = false,
             }
         }
@@ -174,7 +174,7 @@ async fn append_empty_entry(target: Target<'_>) {
 /// On an older node, only its reported status shows that.
 async fn is_ordinary(target: Target<'_>) -> Result<bool, ApiError> {
     if !target.lacks(DIRECTED_START) {
-        return Ok(target.read_error().await.is_some_and(|it| it.ends_with(END_OF_FILE)));
+        return Ok(target.read_error().await.is_some_and(|it| NodeError::EndOfFile.is_in(&it)));
     }
     target.report_now().await?;
     let reports = target.master.reports();

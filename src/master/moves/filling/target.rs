@@ -16,6 +16,7 @@ use crate::plan::cluster::reports::sum;
 use crate::plan::integrity::compare::wanted;
 use crate::plan::integrity::copies::{is_condemned, is_stale};
 use crate::plan::moves::waits::Reason;
+use crate::wire::node_error::NodeError;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::reply::{ApiError, Lack, errors};
@@ -148,7 +149,7 @@ impl<'a> Target<'a> {
         Branch::ReplicaReloads.reach();
         // A node panics if a reload meets an I/O error, and its next report would come too late.
         let has_failed =
-            self.read_error().await.is_some_and(|it| it.contains("input/output error"));
+            self.read_error().await.is_some_and(|it| NodeError::InputOutput.is_in(&it));
         if has_failed && !mutant!("a replica on a failed disk is reloaded") {
             let why = format!("the disk on {} has I/O errors", self.addr());
             return Err(ApiError::internal(why).for_lack_of(Lack::WorkingDisk));

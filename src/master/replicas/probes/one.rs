@@ -15,6 +15,7 @@ use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::cluster::stuck::{Response, Seen, Sign};
 use crate::plan::moves::Answer;
+use crate::wire::node_error::NodeError;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::task::Subject;
@@ -25,9 +26,6 @@ use std::time::Duration;
 
 /// A follower that needs longer may be skipping overwrites, so it gets the markers.
 const APPLIES_WITHIN: Duration = Duration::from_millis(500);
-const FORBIDDEN: &str = "the data partition is forbidden";
-const NOT_LEADER: &str = "raft is not the leader";
-const RAFT_STOPPED: &str = "raft is already shutdown";
 
 type Applied<'a> = BTreeMap<&'a str, u64>;
 
@@ -123,7 +121,7 @@ impl Probe<'_> {
         self.mark(host).await?;
         self.mark_again(host).await?;
         let mut outcome = self.follow(before, STALLED_AFTER).await;
-        if why.contains(FORBIDDEN) && !self.is_forbidden {
+        if NodeError::Forbidden.is_in(&why) && !self.is_forbidden {
             outcome.seen.failure = Some(format!("{host} still forbids reads and writes"));
         }
         Ok(outcome)
@@ -156,7 +154,8 @@ impl Probe<'_> {
             let hangs = || Err(CallError::Unknown { reason: "an overwrite hangs".into() });
             match self.in_time(self.replicas.overwrite_nothing(host)).await.unwrap_or_else(hangs) {
                 Ok(()) => return Ok(host),
-                Err(CallError::Refused { message, .. }) if message.contains(NOT_LEADER) => {}
+                Err(CallError::Refused { message, .. }) if NodeError::NotLeader.is_in(&message) => {
+                }
                 Err(why) => return Err(Some((host, why))),
             }
         }
@@ -214,7 +213,9 @@ impl Probe<'_> {
             match self.in_time(asked).await? {
                 Ok(_) => {}
                 Err(why) => {
-                    return why.to_string().contains(RAFT_STOPPED).then_some(Response::Stopped);
+                    return NodeError::RaftStopped
+                        .is_in(&why.to_string())
+                        .then_some(Response::Stopped);
                 }
             }
         }

@@ -9,6 +9,7 @@ use crate::moves::waits::Reason;
 use crate::moves::{Action, Ask, MoveChange, PATIENCE_SECS, allowed, source, wait, wait_to_remove};
 use crate::mutants::mutant;
 use crate::volumes::partition::{is_lost, life};
+use crate::wire::reply::Lack;
 use crate::wire::reply::{ApiError, errors};
 use std::time::Duration;
 
@@ -70,7 +71,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
         // By force each host acts alone, so those that stay must be asked.
         Some(leader) if !mv.raft_force || leader != mv.from => vec![leader],
         _ if mv.raft_force => staying_holders(view, dp),
-        _ => return give_up(errors::NO_LEADER),
+        _ => return give_up(errors::NO_LEADER.for_lack_of(Lack::Leader)),
     };
     if via.is_empty() {
         return give_up(ApiError::internal(format!("no host but {} has a replica", mv.from)));

@@ -4,12 +4,12 @@ use crate::model::own::move_details::Proof;
 use crate::model::{
     DataPartition, Duty, Ending, Leftover, Move, Phase, ReplicaDisk, Task, Transfer,
 };
-use crate::moves::fence::APPENDS_CONTINUE;
 use crate::moves::movable::{Effect, Stamp, is_relieved, leftover};
 use crate::moves::{MoveChange, advance, allowed, attempts, fields};
 use crate::mutants::mutant;
 use crate::volumes::partition::Partition;
 use crate::wire::reply::ApiError;
+use crate::wire::reply::Lack;
 
 pub(super) fn change(
     dp: &mut DataPartition,
@@ -23,7 +23,9 @@ pub(super) fn change(
         MoveChange::Fail { condition, .. } => condition.as_str(),
         _ => "failed",
     };
-    mv.error = why.map_or_else(|| mv.error.clone(), ApiError::to_string);
+    if let Some(why) = why {
+        mv.note_failure(why);
+    }
     effect.ending = step(dp, change, mv, stamp, &mut effect.left);
     match effect.ending {
         Some(ending) => {
@@ -133,7 +135,7 @@ fn step(
             roll_back(mv)
         }
         MoveChange::Reject { why } => {
-            mv.fence.is_bypassed |= why.msg == APPENDS_CONTINUE;
+            mv.fence.is_bypassed |= why.lacks(Lack::PauseOfAppends);
             mv.is_retried = true;
             roll_back(mv)
         }

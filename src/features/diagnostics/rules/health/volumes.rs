@@ -115,13 +115,12 @@ pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -
     limits
 }
 
-/// Data nodes refuse the packets of such clients, which do not tell the application. Each name begins with its volume.
-pub(crate) fn old_clients(cluster: &Cluster<'_>, names: &[String]) -> Option<Symptom> {
-    let refused = names.iter().filter_map(|name| {
-        let (volume, client) = name.split_once(' ')?;
+/// Data nodes refuse the packets of such clients, which do not tell the application. Each is a volume and an address.
+pub(crate) fn old_clients(cluster: &Cluster<'_>, clients: &[(String, String)]) -> Option<Symptom> {
+    let refused = clients.iter().filter_map(|(volume, addr)| {
         let volume = cluster.state.volume_by_name(volume)?;
         (refuses_old_clients(cluster.state, volume) && !volume.is_deleted())
-            .then(|| Case::volume(&volume.name).with(format!(" {client}")))
+            .then(|| Case::volume(&volume.name).with(format!(" {addr} (before v3.5.0)")))
     });
     Cases::of(refused).problem(
         Code::VolumeOldClient,
