@@ -1,13 +1,11 @@
 //! What the core asks of the features: their work on the leader, and what nodes tell them.
 
 use super::{
-    autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, scrub, slow, status,
-    versions,
+    autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, slow, status, versions,
 };
-use crate::ids::{PartitionId, Term};
+use crate::ids::Term;
 use crate::master::Master;
 use crate::master::leadership::Round;
-use crate::master::replicas::compare::ping_verifiers;
 use crate::model::Volume;
 use crate::plan::autopilot::ROUND_INTERVAL;
 use crate::state::State;
@@ -16,12 +14,6 @@ use crate::wire::prometheus::Page;
 use crate::wire::report::Response;
 use std::time::Duration;
 
-pub(crate) use scrub::run::awaits_reports;
-/// Compares replicas before a move relies on them.
-pub(crate) use scrub::run::inquiry::inquire;
-pub(crate) use scrub::run::once as scrub_once;
-/// Makes the partitions of restarted nodes due for a scrub now.
-pub(crate) use scrub::run::restarts::record as record_restarts;
 /// What every master does for the features, and its answer when another one asks for their data.
 pub(crate) use status::run::{answer as answer_errand, record as on_every_master};
 
@@ -41,15 +33,12 @@ pub const LEADERS_BACK_INTERVAL: Duration = Duration::from_secs(5);
 pub const BALANCE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// Automatic plans are drawn up, and old ones deleted, this often.
 pub const BALANCE_PLANS_INTERVAL: Duration = Duration::from_secs(60);
-/// Interval of the scrubber's rounds.
-const SCRUB_INTERVAL: Duration = Duration::from_secs(1);
-/// Interval of looking for data nodes that have restarted.
-const RESTARTS_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval of looking for raft groups that cannot elect a leader.
+const STRANDED_INTERVAL: Duration = Duration::from_secs(1);
 /// The placement of changed volumes is checked this often.
 const PLACEMENT_INTERVAL: Duration = Duration::from_secs(10);
 /// Changes within this time make one event.
 const EVENTS_INTERVAL: Duration = Duration::from_secs(2);
-const VERIFIERS_INTERVAL: Duration = Duration::from_secs(10);
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What the leader does all the time for the features.
@@ -92,19 +81,8 @@ pub const ROUNDS: &[Round] = &[
     Round::new("autopilot", ROUND_INTERVAL, |master, term| {
         Box::pin(autopilot::run::round(master, term))
     }),
-    Round::changing("scrub", SCRUB_INTERVAL, |master, _| Box::pin(scrub::run::work(master))),
-    Round::changing("verifiers", VERIFIERS_INTERVAL, |master, _| Box::pin(ping_verifiers(master))),
-    Round::changing("restarts of data nodes", RESTARTS_INTERVAL, |master, _| {
-        Box::pin(scrub::run::restarts::round(master))
-    }),
-    Round::changing("stranded partitions", SCRUB_INTERVAL, |master, term| {
+    Round::changing("stranded partitions", STRANDED_INTERVAL, |master, term| {
         Box::pin(super::recovery::run::stranded::round(master, term))
-    }),
-    Round::changing("damaged replicas", SCRUB_INTERVAL, |master, term| {
-        Box::pin(scrub::run::findings::act(master, term))
-    }),
-    Round::changing("unused bytes", RESTARTS_INTERVAL, |master, term| {
-        Box::pin(scrub::run::unused::round(master, term))
     }),
     Round::changing("version strategies", VERSION_STRATEGY_INTERVAL, |master, term| {
         Box::pin(versions::run::follow_strategies(master, term))
@@ -129,14 +107,6 @@ pub async fn answered(master: &Master, addr: &str, response: Response) {
             lifecycle::run::version_deletion_answered(master, addr, *said).await
         }
         other => tracing::debug!(node = addr, ?other, "ignored an unexpected response from a node"),
-    }
-}
-
-/// Has the scrubber compare the replicas of a data partition, in the background.
-pub(crate) async fn compare_replicas(master: &Master, actor: &str, id: PartitionId) {
-    let order = scrub::rules::Order { partition: Some(id), ..Default::default() };
-    if let Err(why) = scrub::run::start(master, actor, order).await {
-        tracing::warn!(partition = id.0, %why, "failed to start comparing the replicas of a data partition");
     }
 }
 

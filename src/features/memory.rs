@@ -9,7 +9,7 @@ use super::flow_limits::rules::ByVolume;
 use super::lifecycle::rules::Jobs;
 use super::status::rules::{history::History, latency::Latencies};
 use super::versions::rules::VersionWork;
-use super::{autopilot, flash, lifecycle, recovery, scrub, slow};
+use super::{autopilot, flash, lifecycle, recovery, slow};
 use crate::ids::VolumeId;
 use crate::model::PartitionKey;
 use crate::plan::autopilot::{Pilot, Status, record_of};
@@ -17,6 +17,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::cluster::changed::Checked;
 use crate::state::State;
 use crate::view::node::NodeView;
+use crate::view::scrub;
 use crate::wire::prometheus::Page;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -66,9 +67,6 @@ pub struct Memory {
     pub onsets: Onsets,
     /// Nodes from which raft leaders were moved before a restart.
     pub relieved: Relieved,
-    /// Which findings and suspicions the scrubber looks at again.
-    pub scrub: scrub::rules::Memory,
-    pub(crate) scrubber: scrub::run::Scrubber,
     pub(crate) slow: Arc<parking_lot::Mutex<slow::rules::Memory>>,
     /// Snapshot versions that are being made or deleted.
     pub versions: VersionWork,
@@ -104,7 +102,7 @@ impl Memory {
         flash::views::disk_errors(page, cluster, &self.flash);
         lifecycle::gauges::scans(page, cluster);
         autopilot::gauges::all(page, &record_of(cluster.state), &self.autopilot.status());
-        scrub::views::gauges(page, cluster.state);
-        scrub::views::age_gauge(page, cluster);
+        scrub::gauges(page, cluster.state);
+        scrub::age_gauge(page, cluster);
     }
 }

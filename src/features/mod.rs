@@ -20,7 +20,6 @@ pub mod memory;
 pub mod meta_plans;
 pub mod quotas;
 pub mod recovery;
-pub mod scrub;
 pub(crate) mod slow;
 pub mod status;
 pub mod versions;

@@ -26,11 +26,11 @@ use crate::api::service::Service;
 use crate::api::{self, Ports};
 use crate::config::Config;
 use crate::env::{Env, Mono};
-use crate::features::hooks;
 use crate::ids::VolumeId;
 use crate::limits::HEARTBEAT_INTERVAL;
 use crate::master::Master;
 use crate::master::mirror::{Freshness, Mirror};
+use crate::master::scrub;
 use crate::start::consensus;
 use evidence::Evidence;
 use futures::future::LocalBoxFuture;
@@ -146,7 +146,7 @@ impl Inspection {
         mib: u64,
     ) -> LocalBoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
-            hooks::scrub_once(self.master(), volume, deep, mib).await.map_err(|why| why.to_string())
+            scrub::once(self.master(), volume, deep, mib).await.map_err(|why| why.to_string())
         })
     }
 }

@@ -33,10 +33,12 @@ use crate::master::replicas::checks::{
     create_missing_data_partitions, refresh_statistics,
 };
 use crate::master::replicas::cleanup::cleanup_round;
+use crate::master::replicas::compare::ping_verifiers;
 use crate::master::replicas::divergence::{DIVERGENCE_INTERVAL, divergence_round};
 use crate::master::replicas::empty_partitions::clean_round;
 use crate::master::replicas::loading::load_meta_partitions;
 use crate::master::replicas::probes;
+use crate::master::scrub;
 use crate::master::volumes::deletion::delete_volumes;
 use crate::master::volumes::usage_limits::record_all_limits;
 use crate::model::{Autopilot, ClusterValue, Duty, DutyMode};
@@ -67,6 +69,11 @@ pub const DISKS_LOOK_INTERVAL: Duration = Duration::from_secs(2);
 const CONTACTS_INTERVAL: Duration = Duration::from_secs(3);
 /// A master that cannot read a record tries to hand over leadership this often.
 const UNREADABLE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval of the scrubber's rounds.
+const SCRUB_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval of looking for data nodes that have restarted.
+const RESTARTS_INTERVAL: Duration = Duration::from_secs(5);
+const VERIFIERS_INTERVAL: Duration = Duration::from_secs(10);
 /// Period of the look at what nodes hold besides the records.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(30);
 /// The leader asks the other masters for their backups and certificates this often.
@@ -258,6 +265,17 @@ const ROUNDS: &[Round] = &[
     }),
     Round::new("survey", SURVEY_INTERVAL, |m, _| Box::pin(survey_nodes(m))),
     Round::new("usage limits", limits::CHECK_INTERVAL, |m, _| Box::pin(record_all_limits(m))),
+    Round::changing("scrub", SCRUB_INTERVAL, |m, _| Box::pin(scrub::work(m))),
+    Round::changing("verifiers", VERIFIERS_INTERVAL, |m, _| Box::pin(ping_verifiers(m))),
+    Round::changing("restarts of data nodes", RESTARTS_INTERVAL, |m, _| {
+        Box::pin(scrub::restarts::round(m))
+    }),
+    Round::changing("damaged replicas", SCRUB_INTERVAL, |m, term| {
+        Box::pin(scrub::findings::act(m, term))
+    }),
+    Round::changing("unused bytes", RESTARTS_INTERVAL, |m, term| {
+        Box::pin(scrub::unused::round(m, term))
+    }),
     Round::new("statistics", limits::STATISTICS_INTERVAL, |m, _| Box::pin(refresh_statistics(m))),
 ];
 

@@ -54,6 +54,9 @@ pub struct Live {
     pub(crate) survey: adoption::survey::Watch,
     /// Held while a rehearsal runs on a copy of the cluster.
     pub(super) rehearsing: Arc<futures::lock::Mutex<()>>,
+    /// Which findings and suspicions the scrubber looks at again.
+    pub scrub: crate::plan::integrity::scrub::Memory,
+    pub(crate) scrubber: super::scrub::Scrubber,
     pub features: Memory,
 }
 

@@ -21,6 +21,7 @@ pub mod moves;
 pub mod nodes;
 pub mod rehearsal;
 pub mod replicas;
+pub mod scrub;
 pub mod setting_history;
 pub mod settings;
 pub mod volumes;

@@ -10,3 +10,4 @@ pub mod meta_scrub;
 pub mod origins;
 pub mod overdue;
 pub mod power_loss;
+pub mod scrub;

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// An invariant that does not hold.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{invariant}: {what}")]
+#[error("{invariant:?}: {what}")]
 pub struct Violation {
     pub invariant: Code,
     /// Where and how.
@@ -316,7 +316,7 @@ mod tests {
     }
 
     /// After the change just this invariant fails, and says so.
-    fn assert_breaks(invariant: Invariant, number: &str, what: &str, build: impl FnOnce(&mut Txn)) {
+    fn assert_breaks(invariant: Invariant, number: Code, what: &str, build: impl FnOnce(&mut Txn)) {
         let mut state = healthy();
         assert_holds(&state);
         change(&mut state, build);

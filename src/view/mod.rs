@@ -29,6 +29,7 @@ pub mod pools;
 pub mod protection;
 pub mod replica_report;
 pub mod restart;
+pub mod scrub;
 pub mod settings;
 #[cfg(test)]
 mod tests;

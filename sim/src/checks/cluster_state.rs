@@ -7,7 +7,7 @@ use crate::checks::Invariant;
 use cfs_master::ids::VolumeId;
 use cfs_master::model::{Ending, PartitionKey, PartitionKind, PastMove, Phase, Task};
 use cfs_master::state::State;
-use cfs_master::state::invariants::{self, Invariant};
+use cfs_master::state::invariants;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The only volume whose empty meta partitions are cleaned. O13 judges its gaps.

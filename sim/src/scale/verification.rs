@@ -2,14 +2,14 @@
 
 use super::shape::{DISK_BYTES, Shape, addr};
 use super::{DAY, Figure, HOUR, MINUTE, Model, NODES, highest};
-use cfs_master::features::scrub::rules::window;
-use cfs_master::features::scrub::rules::window::{
-    BY_MASTERS_MAX, OWED_STEP_BYTES, OWED_WIDTH, STEP_BYTES, WIDTH, lanes, sort_by_backlog,
-};
 use cfs_master::master::rehearsal::{Event, Link};
 use cfs_master::model::{Reading, ScrubRun, ScrubSettings, Window};
 use cfs_master::plan::integrity::bandwidth::time_for;
 use cfs_master::plan::integrity::overdue::at_risk;
+use cfs_master::plan::integrity::scrub::window;
+use cfs_master::plan::integrity::scrub::window::{
+    BY_MASTERS_MAX, OWED_STEP_BYTES, OWED_WIDTH, STEP_BYTES, WIDTH, lanes, sort_by_backlog,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

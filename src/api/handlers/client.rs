@@ -13,7 +13,6 @@ use crate::master::nodes::releases::Client;
 use crate::master::volumes::mounts;
 use crate::model::{Volume, VolumeType};
 use crate::mutants::mutant;
-use crate::plan::volumes::local_clients;
 use crate::plan::volumes::writes::refuses_old_clients;
 use crate::view::volume::VolStatInfo;
 use crate::wire::reply::{ApiError, errors};

@@ -15,6 +15,7 @@ use crate::master;
 use crate::master::moves::filling::extents::last_extent;
 use crate::master::replicas::partitions::create_data_partitions;
 use crate::master::replicas::replica::Replicas;
+use crate::master::scrub;
 use crate::master::settings::UNFREEZE;
 use crate::model::{DataPartition, MediaType, PartitionStatus, RestoreReplica, Volume};
 use crate::mutants::mutant;
@@ -340,8 +341,7 @@ fn is_full(ctx: &Ctx, record: &Volume) -> bool {
 pub async fn load(ctx: Ctx) -> Result<Reply, ApiError> {
     let partition = named(&ctx, &ctx.form()?)?;
     master::replicas::loading::load_data_partition(&ctx.master, partition.partition_id);
-    crate::features::hooks::compare_replicas(&ctx.master, ctx.route.path, partition.partition_id)
-        .await;
+    scrub::compare_replicas(&ctx.master, ctx.route.path, partition.partition_id).await;
     Ok(Reply::text(format!(
         "{}partitionID :{}  load data partition successfully",
         ctx.route.path, partition.partition_id

@@ -30,6 +30,7 @@ pub mod racks;
 pub mod raft;
 pub mod response;
 pub mod s3_limits;
+pub mod scrub;
 pub mod settings;
 pub mod topology;
 pub mod user;

@@ -4,8 +4,8 @@ use crate::api::graphql;
 use crate::api::handlers::*;
 use crate::api::routing::route::Route;
 use crate::features::{
-    autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, quotas, recovery, scrub,
-    status, versions,
+    autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, quotas, recovery, status,
+    versions,
 };
 
 /// The routes of each file, under their heading in docs/reference/routes.md.
@@ -14,7 +14,7 @@ pub static TOPICS: &[(&str, &[Route])] = &[
     ("Health and diagnostics", diagnostics::routes::ROUTES),
     ("Status for ctl and the console", status::routes::ROUTES),
     ("Autopilot", autopilot::routes::ROUTES),
-    ("Scrubber", scrub::routes::ROUTES),
+    ("Scrubber", crate::api::handlers::scrub::ROUTES),
     ("Partition recovery", recovery::routes::ROUTES),
     ("Access control and audit log", protection::ROUTES),
     ("Deletion preview", deletion::ROUTES),

@@ -3,8 +3,8 @@
 use super::output::{number, state, table, text};
 use super::request::to;
 use super::{Ctl, Outcome};
-use cfs_master::features::scrub::views::VerifierRow;
 use cfs_master::verifier::PORT_DEFAULT;
+use cfs_master::view::scrub::VerifierRow;
 use cfs_master::view::units::size;
 use clap::Subcommand;
 

@@ -1,10 +1,10 @@
 //! Records the backups of removed data replicas, and has them deleted (`plan::integrity::backups`).
 
-use crate::features::hooks;
 use crate::ids::{PartitionId, Term};
 use crate::master::Master;
 use crate::master::nodes::heartbeat::{may_have_set_aside, send_heartbeat_now};
 use crate::master::replicas::cleanup::still_leads;
+use crate::master::scrub;
 use crate::model::{Backups, Key, PartitionKind, Scrub};
 use crate::mutants::mutant;
 use crate::plan::integrity::backups::{are_all_held, deletable, is_needed, release};
@@ -73,7 +73,7 @@ pub(crate) async fn round(master: &Master, term: Term) {
 async fn delete_released(master: &Master, term: Term) -> Result<(), ApiError> {
     // Every restart that these reports show has to be on record.
     let reports = master.reports();
-    hooks::record_restarts(master).await?;
+    scrub::restarts::record(master).await?;
     edit(master, &|all| release(&master.moment().view(&reports), all)).await?;
     if are_all_held(&master.state(), master.env.wall().secs()) {
         return Ok(());

@@ -20,7 +20,7 @@ fn hosts(scene: &Scene, kind: PartitionKind, volume: &Volume) -> Option<Chosen> 
     let (moment, store) = (scene.moment(), scene.store());
     let (cluster, ground) =
         (moment.view(&store.live.reports), store.planning.ground(&moment.state, &scene.fleet));
-    let demand = match kind {
+    let policy = match kind {
         PartitionKind::Data => Policy::of(&cluster, volume, Pool::Data(media(volume))),
         PartitionKind::Meta => Policy::of(&cluster, volume, Pool::Meta),
     };

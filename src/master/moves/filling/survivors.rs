@@ -9,9 +9,9 @@ mod crcs;
 use super::extents::{Listing, at_risk, listed_extents};
 use super::target::Target;
 use super::verify_bytes::PIECE_BYTES;
-use crate::features::hooks;
 use crate::master::replicas::compare::{Holes, Span, Use, compare};
 use crate::master::replicas::replica::on;
+use crate::master::scrub;
 use crate::model::Phase;
 use crate::model::own::move_details::Proof;
 use crate::mutants::mutant;
@@ -70,12 +70,12 @@ async fn reports_on_record(target: Target<'_>) -> Result<Reports, ApiError> {
     if mutant!("a comparison precedes the record of restarts") {
         return Ok(master.reports());
     }
-    while hooks::awaits_reports(master) {
+    while scrub::awaits_reports(master) {
         target.note_wait(Reason::NewMasterLeader);
         master.env.sleep(REPORTS_POLL_INTERVAL).await;
     }
     let reports = master.reports();
-    hooks::record_restarts(master).await?;
+    scrub::restarts::record(master).await?;
     Ok(reports)
 }
 
@@ -261,7 +261,7 @@ impl<'a> Survey<'a> {
                 leaving: self.leaving().map(|_| &mv.from),
             };
             let Ruling { bytes_read, objection, assumes_deletion } =
-                hooks::inquire(master, mv.partition, inquiry).await?;
+                scrub::inquiry::inquire(master, mv.partition, inquiry).await?;
             // The rest is read too, so that the next attempt knows every damaged source.
             let proven = extents.iter().filter(|_| objection.is_none() && !assumes_deletion);
             done += bytes(extents);

@@ -9,7 +9,6 @@ use crate::limits;
 use crate::master::Master;
 use crate::master::live::Live;
 use crate::master::replicas::leaders::take_lead_from_hidden;
-use crate::model::own::overdue::Restart;
 use crate::model::{DataPartition, Overdue, Stale};
 use crate::mutants::mutant;
 use crate::plan::cluster::stuck::{Probed, Response, Sign, Stuck};

@@ -8,7 +8,6 @@ use crate::moves::movable::{Effect, Stamp, is_relieved, leftover};
 use crate::moves::{MoveChange, advance, allowed, attempts, fields};
 use crate::mutants::mutant;
 use crate::volumes::partition::Partition;
-use crate::wire::reply::ApiError;
 use crate::wire::reply::Lack;
 
 pub(super) fn change(

@@ -1,11 +1,11 @@
 //! Blame, against every short history of one page on two or three replicas.
 
 use super::*;
+use crate::integrity::overdue;
 use crate::model::own::overdue::Restart;
 use crate::model::{Move, Overdue, PastMove};
-use crate::plan::integrity::overdue;
-use crate::plan::world::choices::{Choices, all};
-use crate::plan::world::{World, data_addr};
+use crate::world::choices::{Choices, all};
+use crate::world::{World, data_addr};
 use std::collections::{BTreeMap, BTreeSet};
 
 const EVENTS: usize = 4;

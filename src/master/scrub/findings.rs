@@ -2,16 +2,17 @@
 
 pub use super::condemned::act;
 use super::examine::{Absence, Examiner, is_same_page, lacking};
-use crate::features::scrub::rules::FINDINGS_MAX;
 use crate::ids::PartitionId;
 use crate::limits;
 use crate::marks::Branch;
 use crate::master::Master;
+use crate::master::live::Live;
 use crate::master::moves::repairing::protect_hidden;
 use crate::master::moves::replica_meta::changes_members;
 use crate::master::replicas::replica::Replicas;
 use crate::model::{Damage, DataPartition, Finding, FindingKind, Key, Unlisted};
 use crate::mutants::mutant;
+use crate::plan::integrity::scrub::FINDINGS_MAX;
 use crate::plan::moves::fence;
 use crate::wire::reply::ApiError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -154,14 +155,14 @@ async fn store(
         protect_hidden(master, id).await;
     }
     // New findings do not postpone the next look at older ones.
-    master.live().features.scrub.confirmed.entry(id).or_insert(master.env.now().0);
+    master.live().scrub.confirmed.entry(id).or_insert(master.env.now().0);
     Ok(())
 }
 
 /// Notes absences, to report them if they last.
 pub(super) fn suspect(master: &Master, id: PartitionId, mut absences: Vec<Absence>) {
     absences.truncate(FINDINGS_MAX);
-    let short = &mut master.live().features.scrub.short;
+    let short = &mut master.live().scrub.short;
     if !absences.is_empty() && short.len() < SUSPECTS_MAX {
         short.entry(id).or_insert((master.env.now().0, absences));
     }
@@ -171,9 +172,8 @@ pub(super) fn suspect(master: &Master, id: PartitionId, mut absences: Vec<Absenc
 pub(super) async fn confirm_due(master: &Master) {
     let (state, now) = (master.state(), master.env.now().0);
     let (short, known) = {
-        let features = &mut master.live().features;
-        features.scrubber.judged.retain(|id, _| state.damage.contains_key(id));
-        let memory = &mut features.scrub;
+        let Live { scrub: memory, scrubber, .. } = &mut *master.live();
+        scrubber.judged.retain(|id, _| state.damage.contains_key(id));
         memory.confirmed.retain(|id, _| state.damage.contains_key(id));
         let is_due = |id: &&PartitionId| {
             memory.confirmed.get(id).is_none_or(|at| now >= *at + CONFIRM_EVERY)
@@ -198,7 +198,7 @@ pub(super) async fn confirm_due(master: &Master) {
 
 /// Drops the partition's findings that no longer hold, and reports the `absences` that still do.
 pub(super) async fn try_to_confirm(master: &Master, id: PartitionId, absences: Vec<Absence>) {
-    master.live().features.scrub.confirmed.insert(id, master.env.now().0);
+    master.live().scrub.confirmed.insert(id, master.env.now().0);
     if let Err(why) = confirm(master, id, absences).await {
         tracing::debug!(partition = id.0, %why, "could not confirm scrub findings: will retry");
     }
@@ -229,7 +229,7 @@ async fn confirm(
     let mut examiner = Examiner::of(master, id)?;
     let lists = examiner.lists().await?;
     let known = state.damage.get(&id).map_or(&[][..], |damage| &damage.findings);
-    let before = master.live().features.scrubber.judged.get(&id).cloned().unwrap_or_default();
+    let before = master.live().scrubber.judged.get(&id).cloned().unwrap_or_default();
     let (mut ended, mut to_read) = (Vec::new(), BTreeMap::new());
     let (mut judged, mut to_judge) = (Judged::new(), Vec::new());
     for finding @ Finding { extent, offset, kind, nodes, certain, .. } in known {
@@ -280,7 +280,7 @@ async fn confirm(
         (|old: &Finding| ended.contains(&old), By::Confirmation { unlisted_read });
     store(master, &examiner.dp, &seen.findings, &has_ended, by).await?;
     if examiner.catching_up.is_empty() {
-        master.live().features.scrubber.judged.insert(id, judged);
+        master.live().scrubber.judged.insert(id, judged);
     }
     Ok(())
 }

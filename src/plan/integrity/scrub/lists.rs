@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 pub struct Listed(pub Vec<Extent>);
 
 /// By extent.
-pub(crate) fn by_extent(lists: Vec<Vec<Extent>>) -> BTreeMap<u64, Listed> {
+pub fn by_extent(lists: Vec<Vec<Extent>>) -> BTreeMap<u64, Listed> {
     let mut all: BTreeMap<u64, Listed> = BTreeMap::new();
     let with_bytes = lists.into_iter().flatten().filter(|extent| extent.bytes() > 0);
     with_bytes.for_each(|extent| all.entry(extent.id).or_default().0.push(extent));
@@ -21,7 +21,7 @@ impl Listed {
     }
 
     /// The replicas that have this byte.
-    pub(crate) fn having(&self, offset: u64) -> Self {
+    pub fn having(&self, offset: u64) -> Self {
         Self(
             self.0
                 .iter()
@@ -49,17 +49,17 @@ impl Listed {
         sizes.get(replicas.div_ceil(2) - 1).copied().unwrap_or_default()
     }
 
-    pub(crate) fn bytes_on(&self, host: &str) -> u64 {
+    pub fn bytes_on(&self, host: &str) -> u64 {
         self.0.iter().find(|extent| extent.source == host).map_or(0, Extent::bytes)
     }
 
-    pub(crate) fn lacks_crc(&self) -> bool {
+    pub fn lacks_crc(&self) -> bool {
         self.0.iter().any(|extent| extent.crc == 0)
     }
 
     /// Two have the same size and different CRCs. An extent has one only ten minutes after its last
     /// append, and a tiny one never.
-    pub(crate) fn crcs_differ(&self) -> bool {
+    pub fn crcs_differ(&self) -> bool {
         let with_crc = || self.0.iter().filter(|extent| extent.crc != 0);
         with_crc()
             .any(|one| with_crc().any(|other| one.bytes() == other.bytes() && one.crc != other.crc))
@@ -69,7 +69,7 @@ impl Listed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::choices::for_all;
+    use crate::world::choices::for_all;
 
     fn listed(extents: &[(u64, u32)]) -> Listed {
         Listed(

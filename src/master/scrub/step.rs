@@ -2,8 +2,6 @@
 
 use super::examine::Examiner;
 use super::{corrupt, findings};
-use crate::features::scrub::rules::lists::Listed;
-use crate::features::scrub::rules::window::{OWED_STEP_BYTES, STEP_BYTES};
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::master::moves::filling::extents;
@@ -11,6 +9,8 @@ use crate::model::own::overdue::Due;
 use crate::model::{Finding, FindingKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::reports::sum;
+use crate::plan::integrity::scrub::lists::Listed;
+use crate::plan::integrity::scrub::window::{OWED_STEP_BYTES, STEP_BYTES};
 use crate::plan::moves::settling::quickly_read_bytes;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;

@@ -1,8 +1,8 @@
 //! Which partition is scrubbed next, and what follows from a difference.
 
-pub(crate) mod blame;
+pub mod blame;
 pub mod lists;
-pub(crate) mod restarts;
+pub mod restarts;
 pub mod window;
 
 use crate::ids::{PartitionId, VolumeId};
@@ -13,11 +13,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Runs under way at a time.
-pub(crate) const RUNS_MAX: usize = 16;
+pub const RUNS_MAX: usize = 16;
 /// Runs that are remembered after their end.
 const ENDED_MAX: usize = 16;
 /// Suspect extents that one look at a partition follows up.
-pub(crate) const FINDINGS_MAX: usize = 16;
+pub const FINDINGS_MAX: usize = 16;
 
 /// What this leader knows of the scrubber besides its records. Times are monotonic.
 #[derive(Default)]
@@ -124,7 +124,7 @@ pub fn covers(state: &State, run: &ScrubRun, id: PartitionId) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{WALL, World};
+    use crate::world::{WALL, World};
 
     #[test]
     fn the_cheap_scrub_is_due_each_day_and_the_deep_one_by_a_setting() {

@@ -3,8 +3,6 @@
 
 use super::change;
 use super::examine::Examiner;
-use crate::features::scrub::rules::FINDINGS_MAX;
-use crate::features::scrub::rules::lists::Listed;
 use crate::ids::PartitionId;
 use crate::limits::PAGE;
 use crate::master::Master;
@@ -14,6 +12,8 @@ use crate::model::{Corrupt, Corruption, PartitionKind, Volume};
 use crate::mutants::mutant;
 use crate::nodes::read::Reader;
 use crate::plan::integrity::copies::unverified;
+use crate::plan::integrity::scrub::FINDINGS_MAX;
+use crate::plan::integrity::scrub::lists::Listed;
 use crate::plan::volumes::partition::live_hosts;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
@@ -96,10 +96,10 @@ pub(super) async fn check_crcs(
     } else if applied == Some(replicas.applied_range(&hosts).await?) {
         edit(master, &add).await
     } else {
-        add(&mut master.live().features.scrubber.corrupt.suspects);
+        add(&mut master.live().scrubber.corrupt.suspects);
         check(master, id).await?;
         // The old replicas have to stay until their CRCs are back.
-        let is_open = master.live().features.scrubber.corrupt.suspects.0.contains_key(&id.0);
+        let is_open = master.live().scrubber.corrupt.suspects.0.contains_key(&id.0);
         match is_open && examiner.of == Use::Move {
             true => Err(ApiError::internal("an extent may not match its CRC")),
             false => Ok(()),
@@ -112,7 +112,7 @@ pub(super) async fn check_due(master: &Master) {
     let (state, now) = (master.state(), master.env.now().0);
     let known = &state.scrubber().corrupt;
     let id = {
-        let Memory { suspects, checked } = &mut master.live().features.scrubber.corrupt;
+        let Memory { suspects, checked } = &mut master.live().scrubber.corrupt;
         checked.retain(|id, _| known.0.contains_key(id) || suspects.0.contains_key(id));
         let oldest =
             known.0.keys().chain(suspects.0.keys()).copied().min_by_key(|id| checked.get(id));
@@ -133,7 +133,7 @@ pub(super) async fn check_due(master: &Master) {
 pub(super) async fn check(master: &Master, id: PartitionId) -> Result<(), ApiError> {
     let moment = master.moment();
     let Some(dp) = moment.state.data_partitions.get(&id).filter(|it| !it.is_discard) else {
-        master.live().features.scrubber.corrupt.suspects.0.remove(&id.0);
+        master.live().scrubber.corrupt.suspects.0.remove(&id.0);
         return edit(master, &|all| drop(all.0.remove(&id.0))).await;
     };
     let new = unverified(&moment.state, (PartitionKind::Data, id));
@@ -144,7 +144,7 @@ pub(super) async fn check(master: &Master, id: PartitionId) -> Result<(), ApiErr
     }
     let mut examiner = Examiner::among(master, id, &hosts, Use::Scrub)?;
     let lists = examiner.lists().await?;
-    let suspects = master.live().features.scrubber.corrupt.suspects.0.get(&id.0).cloned();
+    let suspects = master.live().scrubber.corrupt.suspects.0.get(&id.0).cloned();
     for suspect in suspects.unwrap_or_default() {
         let Sign::Crcs(before) = &suspect.sign else { continue };
         let now = lists.get(&suspect.extent).map(|it| crcs(it, |host| before.contains_key(host)));
@@ -154,7 +154,7 @@ pub(super) async fn check(master: &Master, id: PartitionId) -> Result<(), ApiErr
         }
         let is_cleared = now.is_some_and(|it| it.values().any(|crc| *crc == 0));
         if !is_cleared || suspect.since.abs_diff(moment.wall_secs) > SUSPECTED_FOR_SECS {
-            master.live().features.scrubber.corrupt.suspects.replace(id, &suspect, None);
+            master.live().scrubber.corrupt.suspects.replace(id, &suspect, None);
         }
     }
     for old in moment.state.scrubber().corrupt.0.get(&id.0).cloned().unwrap_or_default() {

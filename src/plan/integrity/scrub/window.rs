@@ -87,7 +87,7 @@ pub fn fill(window: &mut Window, state: &State, run: &ScrubRun, width: usize) {
 mod tests {
     use super::*;
     use crate::limits::work;
-    use crate::plan::world::World;
+    use crate::world::World;
 
     #[test]
     fn a_volume_is_gone_through_in_linear_time() {

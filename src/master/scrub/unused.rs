@@ -54,7 +54,7 @@ pub(crate) async fn round(master: &Master, term: Term) {
             .extend(uncertain.map(|it| (*id, it.extent, it.offset)));
     }
     let due = {
-        let Memory { judged, failed } = &mut master.live().features.scrubber.unused;
+        let Memory { judged, failed } = &mut master.live().scrubber.unused;
         judged.retain(|it| by_volume.values().any(|all| all.contains(it)));
         failed.retain(|_, at| now < *at + RETRIED_AFTER);
         by_volume.into_iter().find_map(|(id, places)| {
@@ -67,7 +67,7 @@ pub(crate) async fn round(master: &Master, term: Term) {
     };
     let Some((volume, places)) = due else { return };
     let outcome = settle(master, term, volume, &places).await;
-    let Memory { judged, failed } = &mut master.live().features.scrubber.unused;
+    let Memory { judged, failed } = &mut master.live().scrubber.unused;
     match outcome {
         Ok(()) => judged.extend(places),
         Err(why) => {

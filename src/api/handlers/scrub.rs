@@ -1,14 +1,14 @@
 //! The routes of the scrubber.
 
-use super::rules::Order;
-use super::run;
-use super::views::{StatusView, VerifierRow};
 use crate::api::routing::reply::Reply;
 use crate::api::routing::request::Ctx;
 use crate::api::routing::route::*;
 use crate::ids::PartitionId;
 use crate::master::replicas::replica::Replicas;
+use crate::master::scrub as run;
+use crate::plan::integrity::scrub::Order;
 use crate::plan::volumes::partition::is_reported;
+use crate::view::scrub::{StatusView, VerifierRow};
 use crate::wire::reply::{ApiError, errors};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -236,7 +236,7 @@ fn show(ctx: &Ctx, number: Option<u64>) -> Result<Reply, ApiError> {
 }
 
 fn complete(ctx: &Ctx, view: StatusView) -> StatusView {
-    let suspected = ctx.master.live().features.scrub.short.len();
+    let suspected = ctx.master.live().scrub.short.len();
     view.at(&ctx.master.state(), ctx.master.env.wall().secs(), suspected)
 }
 

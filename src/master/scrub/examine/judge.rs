@@ -1,14 +1,14 @@
 //! Gathers the evidence about pages that differ, and turns them into findings.
 
 use super::{Differences, Examiner, Seen, is_same_page, lacking, starts};
-use crate::features::scrub::rules::blame::{self, Blame, Crcs, Evidence};
-use crate::features::scrub::rules::lists::Listed;
-use crate::features::scrub::run::restarts;
 use crate::master::nodes::fresh::report_now;
 use crate::master::replicas::compare::{Difference, crc_of};
+use crate::master::scrub::restarts;
 use crate::model::{Damage, Finding, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::integrity::origins::Origins;
+use crate::plan::integrity::scrub::blame::{self, Blame, Crcs, Evidence};
+use crate::plan::integrity::scrub::lists::Listed;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 

@@ -1,11 +1,11 @@
 //! Notices restarts of data nodes, and which nodes were down together.
 
+use crate::cluster::Cluster;
 use crate::ids::PartitionId;
+use crate::integrity::overdue::SAFE_AFTER_SECS;
 use crate::limits::NODE_TIMEOUT;
 use crate::model::own::overdue::Restart;
 use crate::model::{Overdue, Starts};
-use crate::plan::cluster::Cluster;
-use crate::plan::integrity::overdue::SAFE_AFTER_SECS;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ fn check(known: &mut Starts, down: &BTreeSet<String>, wall_secs: i64) {
 
 /// What a leader knows besides.
 #[derive(Clone, Default)]
-pub(crate) struct Watch {
+pub struct Watch {
     /// When it noticed each recent restart.
     noticed: BTreeMap<String, Duration>,
     /// The last partition that is older than this leader's watch.
@@ -122,7 +122,7 @@ fn last_partition(cluster: &Cluster<'_>) -> Option<PartitionId> {
 mod tests {
     use super::*;
     use crate::model::DataPartition;
-    use crate::plan::world::{World, data_addr};
+    use crate::world::{World, data_addr};
 
     struct Stage(World, DataPartition, Watch, Starts, Overdue);
 

@@ -3,10 +3,10 @@
 //! A majority proves nothing unless it is independent (`plan::integrity::origins`). Nor does a replica's mismatch with its
 //! own CRC: a node stores wrong ones for what it copies with a `dpRepairBlockSize` above 128 KiB.
 
+use crate::integrity::copies::is_condemned;
+use crate::integrity::origins::{Files, Origins};
 use crate::model::{DataPartition, PartitionKind};
 use crate::mutants::mutant;
-use crate::plan::integrity::copies::is_condemned;
-use crate::plan::integrity::origins::{Files, Origins};
 use crate::state::State;
 
 /// The hosts that deviate, and whether they are surely the damaged ones.
@@ -61,7 +61,7 @@ impl Evidence<'_> {
     }
 }
 
-pub(crate) fn of_difference(state: &State, dp: &DataPartition, evidence: &Evidence<'_>) -> Blame {
+pub fn of_difference(state: &State, dp: &DataPartition, evidence: &Evidence<'_>) -> Blame {
     let (groups, all) = (evidence.groups, evidence.groups.concat());
     let deviating = |right: &[String]| {
         all.iter().filter(|host| !right.contains(host)).cloned().collect::<Vec<_>>()
@@ -96,8 +96,8 @@ mod tests {
     use crate::model;
     use crate::model::own::overdue::Restart;
     use crate::model::{Ending, GroupVersion, Move, Overdue, PastMove};
-    use crate::plan::world::{World, data_addr};
     use crate::wire::peer::Peer;
+    use crate::world::{World, data_addr};
 
     /// `crcs`: host, stored, computed.
     fn blame_after(

@@ -2,7 +2,6 @@
 
 use super::examine::{Examiner, lacking, page_start};
 use super::{corrupt, findings};
-use crate::features::scrub::rules::lists::{Listed, by_extent};
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::master::moves::filling::survivors::{Inquiry, Ruling};
@@ -10,6 +9,7 @@ use crate::master::replicas::compare::{Difference, Use};
 use crate::model::{Finding, FindingKind, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::integrity::copies::is_condemned;
+use crate::plan::integrity::scrub::lists::{Listed, by_extent};
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use futures::future::BoxFuture;

@@ -3,15 +3,15 @@
 use super::step::{Depth, Effort, step};
 use super::{TURN, change};
 use crate::env::Mono;
-use crate::features::scrub::rules::window::{
-    BY_MASTERS_MAX, OWED_WIDTH, WIDTH, lanes, sort_by_backlog,
-};
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::master::replicas::probes;
 use crate::model::own::overdue::Due;
 use crate::model::{DataPartition, FindingKind, Overdue, PartitionKind, Phase};
 use crate::plan::integrity::origins::Origins;
+use crate::plan::integrity::scrub::window::{
+    BY_MASTERS_MAX, OWED_WIDTH, WIDTH, lanes, sort_by_backlog,
+};
 use crate::state::State;
 use futures::future::join_all;
 use rangemap::RangeSet;
@@ -112,7 +112,7 @@ pub(super) async fn work(master: &Master) {
     let last_restart = overdue.last_restart;
     let (mut pass, mut held) = {
         let candidates = overdue.candidates();
-        let passes = &mut master.live().features.scrubber.passes;
+        let passes = &mut master.live().scrubber.passes;
         let rests = passes.rest.is_some_and(|it| env.now() < it.0 && it.1 == last_restart);
         if passes.pass.is_none() && (rests || candidates.is_empty()) {
             return;
@@ -190,6 +190,5 @@ pub(super) async fn work(master: &Master) {
     }
     let pause = RETRY_AFTER.max(pass.wasted * RETRY_FACTOR);
     let rest = Some((env.now() + pause, pass.last_restart));
-    master.live().features.scrubber.passes =
-        Passes { pass: (!is_over).then_some(pass), rest, held };
+    master.live().scrubber.passes = Passes { pass: (!is_over).then_some(pass), rest, held };
 }

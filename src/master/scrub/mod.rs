@@ -11,17 +11,17 @@ pub(crate) mod restarts;
 mod step;
 pub(crate) mod unused;
 mod used;
-pub(super) mod verifiers;
+pub(crate) mod verifiers;
 
-use super::rules::restarts::Watch;
-use super::rules::window::WIDTH;
-use super::rules::{self, Order};
-use crate::features::scrub::rules::window;
 use crate::ids::{PartitionId, VolumeId};
 use crate::master::Master;
 use crate::master::replicas::probes;
 use crate::model::own::overdue::Due;
 use crate::model::{Key, Overdue, Scrub, ScrubRun};
+use crate::plan::integrity::scrub::restarts::Watch;
+use crate::plan::integrity::scrub::window;
+use crate::plan::integrity::scrub::window::WIDTH;
+use crate::plan::integrity::scrub::{self as rules, Order};
 use crate::state::Txn;
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
@@ -70,6 +70,14 @@ pub async fn change<T: Send>(
     changed.await
 }
 
+/// Has the scrubber compare the replicas of a data partition, in the background.
+pub(crate) async fn compare_replicas(master: &Master, actor: &str, id: PartitionId) {
+    let order = Order { partition: Some(id), ..Default::default() };
+    if let Err(why) = start(master, actor, order).await {
+        tracing::warn!(partition = id.0, %why, "failed to start comparing the replicas of a data partition");
+    }
+}
+
 /// Starts a run, and returns its number.
 ///
 /// # Errors
@@ -97,7 +105,7 @@ pub async fn work(master: &Master) {
     }
     findings::confirm_due(master).await;
     corrupt::check_due(master).await;
-    let is_behind = master.live().features.scrubber.passes.is_running();
+    let is_behind = master.live().scrubber.passes.is_running();
     let current = master.state().scrub.as_deref().and_then(rules::current).cloned();
     if let Some(run) = current.filter(|it| !(it.scheduled && is_behind)) {
         work_on(master, run).await;
@@ -211,7 +219,7 @@ fn pays(
     from: u64,
     read: Option<Option<u64>>,
 ) -> bool {
-    let (state, debts) = (master.state(), &mut master.live().features.scrubber.debts);
+    let (state, debts) = (master.state(), &mut master.live().scrubber.debts);
     let before = debts.remove(&key);
     let Some(dp) = state.data_partitions.get(&id) else { return false };
     let Some(due) = owed.due(dp).filter(|due| from == 0 || before == Some(*due)) else {

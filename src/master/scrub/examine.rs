@@ -6,7 +6,6 @@
 mod hiding;
 mod judge;
 
-use crate::features::scrub::rules::lists::{Listed, by_extent};
 use crate::ids::PartitionId;
 use crate::limits::PAGE;
 use crate::master::Master;
@@ -16,6 +15,7 @@ use crate::master::replicas::compare::{Difference, Holes, Span, Use, Vanished, c
 use crate::master::replicas::replica::Replicas;
 use crate::model::{DataPartition, Finding, FindingKind};
 use crate::plan::integrity::origins::{File, Files, Origins};
+use crate::plan::integrity::scrub::lists::{Listed, by_extent};
 use crate::plan::volumes::partition::host_down;
 use crate::wire::reply::{ApiError, errors};
 use crate::wire::request::Extent;

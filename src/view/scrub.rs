@@ -1,6 +1,5 @@
 //! What `/scrub/status` and the metrics show of the scrubber.
 
-use super::rules::covers;
 use crate::go::GoTime;
 use crate::model::{
     Damage, FindingKind, MetaFinding, MetaRun, MetaScrubs, PartitionKind, Reading, ScrubRun,
@@ -8,6 +7,7 @@ use crate::model::{
 };
 use crate::plan::cluster::Cluster;
 use crate::plan::integrity::copies::describe;
+use crate::plan::integrity::scrub::covers;
 use crate::plan::integrity::{meta_scrub, overdue};
 use crate::state::State;
 use crate::view::units::age;
