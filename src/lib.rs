@@ -15,7 +15,7 @@
 //! * [`mod@env`]: traits for clock, tasks, network, disk and randomness, and their production side.
 //! * [`raft`]: consensus among the masters. Does not look into commands.
 //!
-//! The modules of this crate; `tests/suite/arrows.rs` checks which may use which:
+//! The modules of this crate; `tests/sources/layers.rs` checks which may use which:
 //!
 //! * [`config`]: the configuration file.
 //! * [`view`]: the replies, made from state, reports and time. Pure.

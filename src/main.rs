@@ -263,9 +263,6 @@ async fn run(Ready { env, config }: Ready, offset: UtcOffset) -> Result<(), Stri
     log::init(options).map_err(|e| format!("logDir: {e}"))?;
     tracing::info!(target: ALWAYS, "cfs-master {}", version::full());
     stores::close_retired_directories(&config);
-    if let Some(warning) = version::warning() {
-        tracing::warn!(target: ALWAYS, "{warning}");
-    }
     let files = process::raise_open_files();
     if files.is_some_and(|files| files < OPEN_FILES_ENOUGH) {
         tracing::warn!(target: ALWAYS, "the open file limit is only {}: raise it (ulimit -n, LimitNOFILE)", files.unwrap_or_default());

@@ -37,5 +37,4 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
-      - run: cargo install --locked cargo-audit
-      - run: ci/audit
+      - run: ci/deny advisories

@@ -21,7 +21,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: ci/dist
       - name: The tag names the program's version
-        run: test "v$(target/shipped/release/cfs-master -v | sed 's/.* //')" = "$GITHUB_REF_NAME"
+        run: test "v$(target/release/cfs-master -v | sed 's/.* //')" = "$GITHUB_REF_NAME"
       - run: ci/unpacked target/dist/*.tar.gz
       - uses: actions/upload-artifact@v4
         with:

@@ -1,12 +1,11 @@
 //! What this binary was built from.
 
-use librocksdb_sys::VERSION as ROCKSDB;
 use std::sync::LazyLock;
 
 const COMMIT: &str =
     git_version::git_version!(args = ["--always", "--dirty", "--exclude=*"], fallback = "unknown");
-/// Before this release, a scan can miss records after a read error.
-const ROCKSDB_MIN: [u32; 3] = [8, 7, 0];
+/// The release that its crate bundles.
+const ROCKSDB: &str = "11.8.1";
 
 pub fn short() -> String {
     format!("{} ({COMMIT})", env!("CARGO_PKG_VERSION"))
@@ -14,18 +13,21 @@ pub fn short() -> String {
 
 /// The release, commit and RocksDB.
 pub fn full() -> String {
-    let [major, minor, patch] = ROCKSDB;
-    format!("{} (commit {COMMIT}, RocksDB {major}.{minor}.{patch})", env!("CARGO_PKG_VERSION"))
-}
-
-pub fn warning() -> Option<&'static str> {
-    (ROCKSDB < ROCKSDB_MIN).then_some("this build is for trials: RocksDB before 8.7 can miss records after a read error. For production, see docs/operating/install.md")
+    format!("{} (commit {COMMIT}, RocksDB {ROCKSDB})", env!("CARGO_PKG_VERSION"))
 }
 
 /// The output of `--version`.
 pub fn long() -> &'static str {
-    static TEXT: LazyLock<String> = LazyLock::new(|| {
-        full() + &warning().map(|it| format!("\nwarning: {it}")).unwrap_or_default()
-    });
+    static TEXT: LazyLock<String> = LazyLock::new(full);
     &TEXT
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_release_of_rocksdb_is_the_locked_one() {
+        let (_, locked) =
+            include_str!("../../Cargo.lock").split_once("name = \"librocksdb-sys\"\n").unwrap();
+        assert!(locked.lines().next().unwrap().ends_with(&format!("+{}\"", super::ROCKSDB)));
+    }
 }

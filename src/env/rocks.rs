@@ -30,8 +30,13 @@ use writer::{Work, Writer};
 const WRITE_BUFFER_BYTES: usize = 16 << 20;
 /// The same of a log. Its keys come in order, so small files cost no more merging.
 const LOG_BUFFER_BYTES: usize = 4 << 20;
+/// A log has one level of merged tables up to this size. Between several levels, a deleted range can leave a key
+/// in the manifest that the RocksDB of 1.0.0 refuses (RocksDB's issue 14101).
+const LOG_LEVEL_BYTES: u64 = 1 << 40;
 /// A block of a table file, bytes. Stores are read as a whole, not key by key.
 const BLOCK_BYTES: usize = 64 << 10;
+/// The newest format of table files that every build of 1.0.0 reads, so that a master can be rolled back.
+const TABLE_FORMAT: i32 = 5;
 /// New table files before they are merged with all the old ones.
 const TABLES_UNMERGED_MAX: i32 = 8;
 /// Long files go to the disk in such pieces, bytes: all at once, they would hold up the raft log's sync.
@@ -41,18 +46,23 @@ const TABLES_OPEN_MAX: i32 = 64;
 /// RocksDB's own text logs kept in the directory.
 const TEXT_LOGS_KEPT: usize = 4;
 
+const _: () = assert!(
+    cfg!(debug_assertions) || option_env!("ROCKSDB_LIB_DIR").is_none(),
+    "a release has its own RocksDB, not the unoptimised one of ci/rocksdb: unset ROCKSDB_LIB_DIR"
+);
+
 /// Directories of RocksDB.
 pub struct RocksStorage;
 
 impl Storage for RocksStorage {
     fn open<'a>(&'a self, dir: &'a Path) -> BoxFuture<'a, Result<Arc<dyn Store>, StoreError>> {
         // Buffered promises a prefix of the writes: those before the first damage.
-        open(dir, DBRecoveryMode::PointInTime, WRITE_BUFFER_BYTES, true)
+        open(dir, Contents::State, DBRecoveryMode::PointInTime)
     }
 
     fn open_log<'a>(&'a self, dir: &'a Path) -> BoxFuture<'a, Result<Arc<dyn Store>, StoreError>> {
         // Only the last write may be missing. RocksDB forgives it only if it is short, not if it is torn.
-        let open = move |recovery| open(dir, recovery, LOG_BUFFER_BYTES, false);
+        let open = move |recovery| open(dir, Contents::RaftLog, recovery);
         Box::pin(async move {
             match open(DBRecoveryMode::TolerateCorruptedTailRecords).await {
                 Err(why) if why.reason.contains("Corruption") && torn::has_torn_tail(dir) => {
@@ -65,23 +75,31 @@ impl Storage for RocksStorage {
     }
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Contents {
+    State,
+    RaftLog,
+}
+
 fn open(
     dir: &Path,
+    contents: Contents,
     recovery: DBRecoveryMode,
-    buffer_bytes: usize,
-    may_block: bool,
 ) -> BoxFuture<'static, Result<Arc<dyn Store>, StoreError>> {
-    let (dir, mut options) = (dir.to_path_buf(), options());
-    options.set_wal_recovery_mode(recovery);
-    options.set_write_buffer_size(buffer_bytes);
+    let dir = dir.to_path_buf();
     Box::pin(async move {
         let name = dir.display().to_string();
-        match tokio::task::spawn_blocking(move || RocksStore::open(dir, &options, may_block)).await
-        {
+        match tokio::task::spawn_blocking(move || RocksStore::open(dir, contents, recovery)).await {
             Ok(opened) => Ok(Arc::new(opened?) as Arc<dyn Store>),
             Err(ended) => Err(StoreError { path: name, reason: ended.to_string() }),
         }
     })
+}
+
+/// Finds the damage on which RocksDB would hang. The error has the form of its own.
+fn check_logs(dir: &Path) -> Result<(), String> {
+    let endless = torn::endless_file(dir);
+    endless.map_or(Ok(()), |file| Err(format!("Corruption: bad record type in {}", file.display())))
 }
 
 fn options() -> Options {
@@ -93,11 +111,11 @@ fn options() -> Options {
     options.set_wal_bytes_per_sync(WRITTEN_BACK_BYTES);
     let mut tables = BlockBasedOptions::default();
     tables.set_block_size(BLOCK_BYTES);
+    tables.set_format_version(TABLE_FORMAT);
     tables.disable_cache();
     options.set_block_based_table_factory(&tables);
     options.set_keep_log_file_num(TEXT_LOGS_KEPT);
-    // Calls return their errors. On a full disk, a log line that does not fit would abort the
-    // process: Debian builds the library with debug assertions.
+    // Calls return their errors. The text log would only take room on a full disk.
     options.set_log_level(LogLevel::Fatal);
     options.set_max_open_files(TABLES_OPEN_MAX);
     options
@@ -111,7 +129,11 @@ struct RocksStore {
 }
 
 impl RocksStore {
-    fn open(dir: PathBuf, options: &Options, may_block: bool) -> Result<Self, StoreError> {
+    fn open(
+        dir: PathBuf,
+        contents: Contents,
+        recovery: DBRecoveryMode,
+    ) -> Result<Self, StoreError> {
         let path: Arc<str> = dir.display().to_string().into();
         let failed = |reason: String| StoreError { path: path.to_string(), reason };
         if let Some(parent) = dir.parent() {
@@ -121,8 +143,26 @@ impl RocksStore {
         let new = fs::DirBuilder::new().recursive(true).mode(0o700).create(&dir);
         new.map_err(|e| failed(e.to_string()))?;
         crate::private::make_private(&dir);
-        let opened = DB::open(options, &dir).map_err(|e| match e.kind() {
-            ErrorKind::Corruption => failed(format!("the store is damaged ({e}). While a quorum of the other masters is up, remove this one, empty its directories and add it again")),
+        let mut options = options();
+        options.set_wal_recovery_mode(recovery);
+        match contents {
+            Contents::State => options.set_write_buffer_size(WRITE_BUFFER_BYTES),
+            Contents::RaftLog => {
+                options.set_write_buffer_size(LOG_BUFFER_BYTES);
+                options.set_max_bytes_for_level_base(LOG_LEVEL_BYTES);
+            }
+        }
+        if recovery == DBRecoveryMode::PointInTime {
+            torn::invalidate_recycled(&dir).map_err(|e| failed(e.to_string()))?;
+        }
+        let damaged = |why: String| {
+            failed(format!(
+                "the store is damaged ({why}). While a quorum of the other masters is up, remove this one, empty its directories and add it again"
+            ))
+        };
+        check_logs(&dir).map_err(damaged)?;
+        let opened = DB::open(&options, &dir).map_err(|e| match e.kind() {
+            ErrorKind::Corruption => damaged(e.to_string()),
             _ => failed(e.to_string()),
         });
         let db = Arc::new(opened?);
@@ -134,6 +174,7 @@ impl RocksStore {
                 .map_err(|e| failed(e.to_string()))?;
         }
         let writer = Writer::start(db.clone(), path.clone()).map_err(|e| failed(e.to_string()))?;
+        let may_block = contents == Contents::State;
         Ok(Self { reads: Reads { db, snapshot: None, path }, writer, may_block })
     }
 }
@@ -277,6 +318,43 @@ mod tests {
             let kept = RocksStorage.open_log(&crashed).await.map(|it| keys(&*it).concat());
             assert_eq!(kept.ok().as_deref(), is_last.then_some("abc"), "page {page}");
         }
+    }
+
+    #[tokio::test]
+    async fn no_damaged_record_type_hangs_a_start() {
+        let dir = tempfile::tempdir().unwrap();
+        let ours = dir.path().join("log");
+        let log = RocksStorage.open_log(&ours).await.unwrap();
+        for key in ["a", "b", "c"] {
+            log.write(put(key, "x"), Durability::Synced).await.unwrap();
+        }
+        let copy = |name: String, damage: &dyn Fn(&str, &mut [u8])| {
+            let copy = dir.path().join(name);
+            fs::create_dir(&copy).unwrap();
+            for file in fs::read_dir(&ours).unwrap().flatten() {
+                let mut bytes = fs::read(file.path()).unwrap();
+                damage(&file.file_name().to_string_lossy(), &mut bytes);
+                fs::write(copy.join(file.file_name()), bytes).unwrap();
+            }
+            copy
+        };
+        for (record, kind) in [(0, 5), (1, 5), (1, 11), (2, 8), (2, 131)] {
+            let damaged = copy(format!("{record}-{kind}"), &|name, bytes| {
+                if name.ends_with(".log") {
+                    bytes[record * bytes.len() / 3 + 6] = kind;
+                }
+            });
+            assert!(StoppedStore::open(&damaged).is_err());
+            let as_log = RocksStorage.open_log(&damaged).await.map(|it| keys(&*it).concat());
+            assert_eq!(as_log.ok().as_deref(), (record == 2).then_some("ab"), "{record} {kind}");
+            assert_eq!(keys(&*open(&damaged).await).concat(), "abc"[..record]);
+        }
+        let damaged = copy("manifest".into(), &|name, bytes| {
+            if name.starts_with("MANIFEST") {
+                bytes[7 + usize::from(bytes[4]) + 6] = 5;
+            }
+        });
+        assert!(RocksStorage.open(&damaged).await.is_err());
     }
 
     #[tokio::test]

@@ -538,3 +538,34 @@ fn the_latest_term_is_that_of_any_note() {
     });
     assert_eq!(master.state.last_term(), Term(9));
 }
+
+#[test]
+fn migrations_convert_old_records_once_and_in_batches() {
+    let mut master = Master::default();
+    let moves = cfs_master_base::limits::records_per_commit_max() as u64 + 1;
+    master.commit(|txn| {
+        for partition in (1..=moves).map(PartitionId) {
+            let decommission_status = DecommissionStatus::PAUSE;
+            txn.put(DataPartition {
+                partition_id: partition,
+                decommission_status,
+                ..Default::default()
+            });
+            let why = "a replica is damaged".into();
+            txn.put(Move { partition, task: Task::Replace, why, ..Move::default() });
+        }
+        let findings =
+            vec![Finding { nodes: vec!["n".into()], certain: true, ..Finding::default() }];
+        txn.put(Damage { findings, repairs: vec!["n".into()], ..Damage::default() });
+    });
+    let mut commits = 0;
+    while migrations::are_pending(&master.state) {
+        master.commit(|txn| migrations::advance(txn.base(), txn, 77));
+        commits += 1;
+    }
+    let state = master.restarted().state;
+    assert!(commits > 2 && !migrations::are_pending(&state));
+    assert!(state.moves.values().all(|it| it.is_paused && it.origin.cause == Some(Cause::Damaged)));
+    assert!(state.damage.values().all(|it| !it.condemns("n") && it.repairs.is_empty()));
+    assert_eq!(state.version.as_ref().map(|it| (it.version, it.since)), Some((4, 77)));
+}

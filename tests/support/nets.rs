@@ -7,6 +7,6 @@ pub const OF_CHAPTERS: Range<u8> = 120..180;
 
 /// Fails also when the test runs alone, where its ports would be free.
 pub fn check(net: u8) {
-    let is_chapter = env!("CARGO_CRATE_NAME") == "chapters";
+    let is_chapter = env!("CARGO_CRATE_NAME") == "recorded_responses";
     assert!(is_chapter || !OF_CHAPTERS.contains(&net), "the chapters use networks {OF_CHAPTERS:?}");
 }

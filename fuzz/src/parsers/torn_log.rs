@@ -1,6 +1,7 @@
 //! A write-ahead log with known damage, against the verdict that only its last write is torn.
 
 // Its crate builds it only together with RocksDB.
+#[allow(dead_code, reason = "only the verdict is fuzzed")]
 #[path = "../../../src/env/rocks/torn.rs"]
 mod torn;
 

@@ -1,4 +1,4 @@
-//! The simulated side of the seams keeps the contract (`cargo sim`); `tests/suite/seams.rs` runs the same
+//! The simulated side of the seams keeps the contract (`cargo sim`); `tests/raft/seams.rs` runs the same
 //! cases on tokio and RocksDB.
 
 use cfs_master::env::BoxFuture;

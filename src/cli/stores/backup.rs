@@ -13,7 +13,7 @@ use std::time::Duration;
 use time::OffsetDateTime;
 
 /// A backup of a million partitions takes a minute.
-const BACKUP_WITHIN: Duration = Duration::from_secs(600);
+const BACKUP_WITHIN: Duration = Duration::from_mins(10);
 
 /// A backup that is dated earlier has the records of a master that is cut off.
 const STALE_SECS: i64 = 120;

@@ -69,9 +69,6 @@ impl Takeover {
             .unwrap_or_else(|| self.config.with_extension("cfs-master.json"));
         let site = Site::read(&self.config, new, self.ready_port)?;
         let overrides = Overrides { old_nodes: self.allow_old_nodes, obstacles: self.force };
-        if let Some(warning) = crate::cli::version::warning() {
-            println!("warning: {warning}");
-        }
         match (self.check, self.back) {
             (true, _) => check::rehearse(&site, overrides).await.map(|()| None),
             (_, true) => back::roll_back(&site, &self.without, self.force).await.map(|()| None),

@@ -29,6 +29,8 @@ pub fn write_portable(dir: &Path, pairs: BTreeMap<Vec<u8>, Vec<u8>>) -> Result<(
     let mut options = Options::default();
     options.create_if_missing(true);
     options.set_error_if_exists(true);
+    // Release 6.3.6 does not know that entry of the manifest.
+    options.set_write_dbid_to_manifest(false);
     // A buffer that is full becomes a table.
     options.set_write_buffer_size(BUFFER_BYTES_MIN + 2 * bytes);
     // The records have the secret keys of all users.

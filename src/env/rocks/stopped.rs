@@ -58,6 +58,7 @@ impl StoppedStore {
         let path = dir.display().to_string().into();
         let mut options = Options::default();
         options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
+        super::check_logs(dir).map_err(|why| failed(dir, why))?;
         let db = DB::open_for_read_only(&options, dir, false).map_err(|why| failed(dir, why))?;
         Ok(Self { reads: Reads { db: Arc::new(db), snapshot: None, path }, _lock: None })
     }

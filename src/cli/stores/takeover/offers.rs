@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::watch;
 
 const OFFER_WITHIN: Duration = Duration::from_secs(2);
-const RECORDS_WITHIN: Duration = Duration::from_secs(300);
+const RECORDS_WITHIN: Duration = Duration::from_mins(5);
 
 pub(super) type Key = [u8; 32];
 

@@ -4,7 +4,7 @@
 //! simulation.
 //!
 //! A few rounds by default; more, and those of one seed, by `ROUNDS=200 ROUNDS_SEED=7 cargo test
-//! --test rounds -- --nocapture`. The seed decides requests and faults; their timing depends on the
+//! --test crashes -- --nocapture`. The seed decides requests and faults; their timing depends on the
 //! machine. A failure leaves everything in a directory that it names.
 
 mod cluster;

@@ -2,8 +2,10 @@
 
 mod flags;
 mod format_2;
+mod formats;
 #[path = "../support/http.rs"]
 mod http;
+mod import;
 #[allow(dead_code, reason = "shared with tests that run several masters")]
 #[path = "../support/masters.rs"]
 mod masters;

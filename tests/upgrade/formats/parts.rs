@@ -1,5 +1,5 @@
-//! Two stores of format 3 with all optional parts of records. e13ceffe has led the one in `released/format-3-parts`, and 1.0.0
-//! the one in `released/format-3-1.0.0`. Requests set some parts, and the others were committed through that
+//! Two stores of format 3 with all optional parts of records. e13ceffe has led the one in `upgrade/format-3-parts`, and 1.0.0
+//! the one in `upgrade/format-3-1.0.0`. Requests set some parts, and the others were committed through that
 //! release's library.
 
 use super::{Records, copy, get, master_of_format_3, records};
@@ -54,7 +54,7 @@ const V1_0_0: Fixture = Fixture {
 
 impl Fixture {
     fn file(&self, name: &str) -> PathBuf {
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(self.folder).join(name)
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/upgrade").join(self.folder).join(name)
     }
 
     fn backup(&self) -> String {

@@ -1,8 +1,8 @@
 //! `cfs-master import` on the store that a v3.5.3 master left (`tests/vectors/store`, its records
 //! as text in `records.jsonl`): as an operator runs it, then masters of this build on what it made.
 
+use crate::http::{Request, call};
 use crate::masters::Masters;
-use crate::raw::{Request, call};
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Batch, Durability, Store};
 use serde_json::{Map, Value, json};

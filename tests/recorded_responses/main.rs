@@ -1,12 +1,12 @@
 //! The HTTP chapters: requests with what v3.5.3 answered (`tests/vectors/http`), replayed against
 //! this build's daemon with stand-in nodes. The simulation replays them too
-//! (`sim/tests/chapters.rs`).
+//! (`sim/tests/recorded_responses.rs`).
 //!
 //! `exceptions.json` names for each chapter that is replayed the replies that may differ, each with
 //! the reason (`difference N`: the numbers in docs/reference/differences.md); every other reply must be as v3.5.3's.
 //! The reason `slow client` does not hold for the first seed of the simulation.
 //! Its `new keys` are keys that v3.5.3 lacks, which any reply may have. Its `empty lists` may be empty in any reply.
-//! One chapter: `CHAPTER=06-volume-create cargo test --test chapters -- --nocapture`.
+//! One chapter: `CHAPTER=06-volume-create cargo test --test recorded_responses -- --nocapture`.
 
 mod compare;
 #[path = "../support/http.rs"]

@@ -9,19 +9,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Folders that are crates of their own, and the modules of `base`. Cargo checks what they use.
-const CRATES: &[&str] = &[
-    "base",
-    "ids",
-    "limits",
-    "go",
-    "wire",
-    "model",
-    "state",
-    "plan",
-    "env",
-    "raft",
-    "rocksdb-sys",
-];
+const CRATES: &[&str] =
+    &["base", "ids", "limits", "go", "wire", "model", "state", "plan", "env", "raft"];
 
 /// Each layer of the root crate, and the others that it may name.
 const ARROWS: &[(&str, &[&str])] = &[
@@ -192,7 +181,7 @@ fn each_layer_names_only_those_below_it() {
         }
         let Some(allowed) = arrows.get(layer) else {
             wrong.push(format!(
-                "src/{}: give the layer {layer} its arrows in tests/suite/arrows.rs",
+                "src/{}: give the layer {layer} its arrows in tests/sources/layers.rs",
                 source.path
             ));
             continue;
@@ -354,5 +343,23 @@ fn only_members_counts_the_quorum_of_a_partition() {
     };
     for source in sources().iter().filter(|it| is_judged(&it.path)) {
         assert_eq!(source.places(|line| line.contains("Quorum::new(")), [""; 0]);
+    }
+}
+
+#[test]
+fn each_module_of_plan_names_only_those_before_it() {
+    let listed = include_str!("../../src/plan/lib.rs").lines();
+    let order =
+        Vec::from_iter(listed.filter_map(|it| it.strip_prefix("//! * [`")?.split('`').next()));
+    assert_eq!(order.len(), 9);
+    let is_test =
+        |path: &str| ["tests", "small_worlds", "stage"].iter().any(|it| path.contains(it));
+    for source in sources().iter().filter(|it| !is_test(&it.path)) {
+        let module = source.path.strip_prefix("plan/").and_then(|it| it.split(['/', '.']).next());
+        let Some(own) = order.iter().position(|it| Some(*it) == module) else { continue };
+        for line in source.lines.iter().take_while(|it| *it != "mod tests {") {
+            let later = layers_in(line).into_iter().find(|it| order[own + 1..].contains(it));
+            assert_eq!(later, None, "src/{}: {line}", source.path);
+        }
     }
 }

@@ -1,45 +1,28 @@
 //! The daemon as an operator uses it: processes of this build are configured, stopped and killed
 //! with signal 9, and lose their directories. The tests check them over HTTP, as clients do.
 
-#[path = "daemon/ask.rs"]
 mod ask;
-#[path = "daemon/container.rs"]
 mod container;
-#[path = "daemon/ctl.rs"]
 mod ctl;
-#[path = "daemon/defaults.rs"]
 mod defaults;
-#[path = "daemon/disks.rs"]
 mod disks;
-#[path = "daemon/faults.rs"]
 mod faults;
-#[path = "support/http.rs"]
+#[path = "../support/http.rs"]
 mod http;
-#[path = "support/masters.rs"]
+#[path = "../support/masters.rs"]
 mod masters;
-#[path = "daemon/preflight.rs"]
 mod preflight;
-#[path = "daemon/protection.rs"]
 mod protection;
-#[path = "daemon/raft_port.rs"]
 mod raft_port;
-#[path = "daemon/rebuilt.rs"]
 mod rebuilt;
-#[path = "daemon/recovered.rs"]
 mod recovered;
-#[path = "support/signal.rs"]
+#[path = "../support/signal.rs"]
 mod signal;
-#[path = "daemon/stores.rs"]
 mod stores;
-#[path = "daemon/takeover.rs"]
 mod takeover;
-#[path = "daemon/tls.rs"]
 mod tls;
-#[path = "daemon/trials.rs"]
 mod trials;
-#[path = "daemon/v3_6.rs"]
 mod v3_6;
-#[path = "daemon/views.rs"]
 mod views;
 
 use ask::{CALL_WITHIN, PAUSE, READY_WITHIN, done, get, leader, started, terminate, until};

@@ -182,7 +182,7 @@ fn run(args: &[&str]) -> String {
 }
 
 fn released(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/format-2").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/upgrade/format-2").join(name)
 }
 
 fn answers() -> Value {

@@ -1,13 +1,13 @@
 //! What a released master stored opens whole in this one.
 //!
-//! `released/format-1` is what commit f7df2e5 left. It had answered the requests of `vectors/http`;
+//! `format-1` is what commit f7df2e5 left. It had answered the requests of `vectors/http`;
 //! then its storage nodes hung, and it was killed while it moved replicas, made a volume and deleted
 //! another. No later change touches these files. A new format gets a folder of its own beside them.
 
 mod parts;
 
+use crate::http::{Request, call};
 use crate::masters::Masters;
-use crate::raw::{Request, call};
 use cfs_master::env::tokio::production;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -62,7 +62,7 @@ fn keys<'a>(records: &'a Records, kind: &'a str) -> Vec<&'a str> {
 #[tokio::test]
 async fn a_master_goes_on_with_a_store_of_format_1() {
     let mut lab = Masters::new(90, 1, Map::new()).unwrap();
-    let left = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/format-1");
+    let left = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/upgrade/format-1");
     let config = lab.config(1);
     let dir = |key: &str| PathBuf::from(config[key].as_str().unwrap());
     copy(left.join("store"), &dir("storeDir"));
@@ -127,7 +127,7 @@ async fn get(lab: &Masters, target: &str) -> Value {
 }
 
 fn format_3(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/format-3").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/upgrade/format-3").join(name)
 }
 
 fn master_of_format_3(net: u8) -> (Masters, PathBuf) {
@@ -140,7 +140,7 @@ fn master_of_format_3(net: u8) -> (Masters, PathBuf) {
 /// Starts the master. It answers as release 857264c did, and keeps what operators have stored.
 async fn assert_format_3_is_whole(lab: &mut Masters, store: &Path) -> Value {
     let then: Value =
-        serde_json::from_str(include_str!("../released/format-3/answers.json")).unwrap();
+        serde_json::from_str(include_str!("../upgrade/format-3/answers.json")).unwrap();
     let before = records(store).await;
     lab.start(1).unwrap();
     let history = "/moves?history=true";
@@ -163,7 +163,7 @@ async fn assert_format_3_is_whole(lab: &mut Masters, store: &Path) -> Value {
     moves
 }
 
-/// `released/format-3` is what 857264c left of a cluster of real nodes: healed partitions, a damaged
+/// `upgrade/format-3` is what 857264c left of a cluster of real nodes: healed partitions, a damaged
 /// replica, and a move in progress.
 #[tokio::test]
 async fn a_master_goes_on_with_a_store_of_format_3() {
@@ -172,21 +172,10 @@ async fn a_master_goes_on_with_a_store_of_format_3() {
     copy(format_3("wal"), Path::new(lab.config(1)["walDir"].as_str().unwrap()));
     let moves = assert_format_3_is_whole(&mut lab, &store).await;
     assert_eq!(moves[0]["Task"], "relay");
-    // That release condemned without proof. The scrubber's first round corrects that.
+    // That release condemned without proof. A migration has corrected that.
     let finding = json!({"extent": 1025, "offset": 100, "kind": "differs", "nodes": ["127.0.91.22:17310"], "certain": false});
-    let end = Instant::now() + DONE_WITHIN;
-    loop {
-        let damage =
-            records(&store).await.into_iter().find(|it| it.0.starts_with("~damage#")).unwrap();
-        if damage.1["findings"] == json!([finding]) {
-            break;
-        }
-        assert!(Instant::now() < end, "{damage:?}");
-        lab.start(1).unwrap();
-        get(&lab, "/moves").await;
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        lab.kill(1).await;
-    }
+    let damage = records(&store).await.into_iter().find(|it| it.0.starts_with("~damage#")).unwrap();
+    assert_eq!(damage.1["findings"], json!([finding]));
 }
 
 #[tokio::test]

@@ -1,20 +1,20 @@
 //! The HTTP chapters in the simulated world: every layer of the program answers there as v3.5.3
-//! answered, hours of waiting included. `tests/chapters` replays them with real processes and names
-//! what may differ. One chapter: `CHAPTER=06 cargo sim --test chapters`.
+//! answered, hours of waiting included. `tests/recorded_responses` replays them with real processes and names
+//! what may differ. One chapter: `CHAPTER=06 cargo sim --test recorded_responses`.
 //!
 //! Each chapter is played with the seeds 1 to `CHAPTER_SEEDS`, by clients of different speeds. That
 //! finds a reply which depends on the moment, before it fails once in a while with real processes.
 #![cfg(madsim)]
 
-#[path = "../../tests/chapters/compare.rs"]
+#[path = "../../tests/recorded_responses/compare.rs"]
 mod compare;
 #[path = "../../tests/support/config.rs"]
 mod config;
 #[path = "../../tests/support/http.rs"]
 mod http;
-#[path = "../../tests/chapters/lab.rs"]
+#[path = "../../tests/recorded_responses/lab.rs"]
 mod lab;
-#[path = "../../tests/chapters/play.rs"]
+#[path = "../../tests/recorded_responses/play.rs"]
 mod play;
 
 use cfs_master::env::{Env, Purpose};

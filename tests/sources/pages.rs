@@ -33,9 +33,9 @@ fn every_page_that_is_named_is_in_the_repository() {
     // The tests of released behaviour are never edited, so they name pages as they were. The
     // links that `openapi.rs` writes are checked in its page.
     let is_exempt = |file: &Path| {
-        file.ends_with("tests/suite/pages.rs")
+        file.ends_with("tests/sources/pages.rs")
             || file.ends_with("tests/openapi.rs")
-            || file.starts_with(root.join("tests/released"))
+            || file.starts_with(root.join("tests/upgrade"))
     };
     for file in all.iter().filter(|file| !is_exempt(file)) {
         // A recorded packet or a store is no text.

@@ -1,1 +1,0 @@
-//! Empty: only the dependency is needed.
