@@ -21,7 +21,7 @@ pub const BUILDS_APART: u32 = 20;
 /// The body of a report, bytes: heartbeat responses of a full data node are many MiB.
 pub const HTTP_REPORT_BYTES_MAX: usize = 256 << 20;
 /// Reading a whole request, and writing a whole reply.
-pub const HTTP_TIMEOUT: Duration = Duration::from_secs(300);
+pub const HTTP_TIMEOUT: Duration = Duration::from_mins(5);
 /// How long a request waits for a leader. Clients of v3.5.3 wait 30 s for the answer.
 pub const WAITING_FOR_LEADER: Duration = Duration::from_secs(20);
 /// Resolving a host name in a parameter.
@@ -34,7 +34,7 @@ pub const DATA_PARTITIONS_PER_REQUEST_MAX: u64 = 200;
 /// A volume starts with at least this many data partitions.
 pub const DATA_PARTITIONS_INITIAL_MIN: u64 = 3;
 /// Period of the cluster statistics.
-pub const STATISTICS_INTERVAL: Duration = Duration::from_secs(120);
+pub const STATISTICS_INTERVAL: Duration = Duration::from_mins(2);
 /// Confirming leadership with a quorum before nodes are told to change something.
 pub const CONFIRM_LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Members of a partition's raft group apply what their leader committed within this, as a rule.
@@ -45,7 +45,7 @@ pub const MOVES_LOOK_INTERVAL: Duration = Duration::from_secs(1);
 pub const MOVES_REST: Duration = Duration::from_secs(1);
 /// A request to add or delete a replica waits this long for its own move; the move goes on without
 /// it.
-pub const MOVE_REPLY_TIMEOUT: Duration = Duration::from_secs(120);
+pub const MOVE_REPLY_TIMEOUT: Duration = Duration::from_mins(2);
 
 // ---- comparisons of replicas
 

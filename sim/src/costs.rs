@@ -14,8 +14,8 @@ use cfs_master::model::{
 use cfs_master::plan::cluster::Moment;
 use cfs_master::plan::cluster::reports::{Repeats, Reports, apply_data_heartbeat};
 use cfs_master::plan::cluster::settings::Rules;
-use cfs_master::plan::cluster::statistics::{Statistics, refresh};
 use cfs_master::plan::volumes::data_partition::check_volume;
+use cfs_master::plan::volumes::statistics::{Statistics, refresh};
 use cfs_master::state::{State, Txn, digest_of_stored};
 use cfs_master::view::client;
 use cfs_master::wire::opcode::Opcode;

@@ -59,7 +59,7 @@ pub const IDS_LEFT_OUT: u64 = 1_000_000;
 /// A restore skips up to so many more meta partition ids, one for each second of its clock.
 pub const META_IDS_STAGGERED: u64 = 10_000;
 /// A node has loaded its replicas within this time after its start.
-pub const NODE_LOADS_WITHIN: Duration = Duration::from_secs(600);
+pub const NODE_LOADS_WITHIN: Duration = Duration::from_mins(10);
 /// Unknown addresses that a leader remembers: those that it holds, and those that call it.
 pub const UNKNOWN_ADDRESSES_MAX: usize = 4_096;
 

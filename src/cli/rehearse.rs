@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-const DOWNLOAD_WITHIN: Duration = Duration::from_secs(300);
+const DOWNLOAD_WITHIN: Duration = Duration::from_mins(5);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Args)]

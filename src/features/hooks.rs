@@ -26,7 +26,7 @@ pub const LC_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// Period of checking flash groups and manual flash tasks.
 pub const FLASH_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Period of carrying out the version strategies of volumes.
-pub const VERSION_STRATEGY_INTERVAL: Duration = Duration::from_secs(300);
+pub const VERSION_STRATEGY_INTERVAL: Duration = Duration::from_mins(5);
 /// Period of letting raft leaders come back to a restarted node.
 pub const LEADERS_BACK_INTERVAL: Duration = Duration::from_secs(5);
 /// A running plan for balancing meta nodes is checked this often.

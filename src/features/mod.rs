@@ -8,7 +8,7 @@
 //! The records of all features are in [`model`](crate::model), because the store has one schema.
 //!
 //! The core names two files here, [`memory`] and [`hooks`], and the routes in `api/routing/table.rs`. No
-//! feature names another. `tests/suite/arrows.rs` checks both.
+//! feature names another. `tests/sources/layers.rs` checks both.
 
 pub mod autopilot;
 pub mod diagnostics;

@@ -10,7 +10,7 @@ use crate::model::{
     VolumeStatus, VolumeType, Zone,
 };
 use crate::nodes::go_master::Read;
-use crate::plan::volumes::volume::may_be_removed;
+use crate::plan::cluster::records::may_be_removed;
 use crate::state::State;
 use crate::view::masters::MasterView;
 use crate::wire::peer::Peer;

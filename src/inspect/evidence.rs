@@ -13,8 +13,8 @@ use crate::model::{
     Actor, DataPartition, Move, PartitionKey, PartitionKind, Phase, ReplicaDisk, Task,
 };
 use crate::plan::cluster::Moment;
+use crate::plan::cluster::partition::Partition;
 use crate::plan::cluster::reports::{Repeats, Reports, apply_data_heartbeat, apply_meta_heartbeat};
-use crate::plan::volumes::partition::Partition;
 use crate::wire::report::DataPartitionReport;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The mirror counts as having led for so long, because a new leader withholds its judgement.
-const LEADS_FOR: Duration = Duration::from_secs(600);
+const LEADS_FOR: Duration = Duration::from_mins(10);
 
 pub(super) async fn update(master: &Master, evidence: Evidence<'_>) -> Result<(), ApiError> {
     let (state, after, wall) = (master.state(), evidence.after, master.env.wall().secs());

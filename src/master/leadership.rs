@@ -52,11 +52,11 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// A leader whose tasks panic hands over at most this often: they may panic on every master.
-pub const HANDOVER_AFTER_PANIC_INTERVAL: Duration = Duration::from_secs(300);
+pub const HANDOVER_AFTER_PANIC_INTERVAL: Duration = Duration::from_mins(5);
 /// Period of loading the meta partitions of volumes that have changed.
 pub const META_LOAD_INTERVAL: Duration = Duration::from_secs(10);
 /// Period of resetting replicas that still report a repair although none is under way.
-pub const REPAIRING_CHECK_INTERVAL: Duration = Duration::from_secs(300);
+pub const REPAIRING_CHECK_INTERVAL: Duration = Duration::from_mins(5);
 /// Interval of checking whether partitions that have moved may take appends again.
 const MOVED_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval of releasing the backups of removed replicas.

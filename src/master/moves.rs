@@ -50,7 +50,7 @@ use crate::master::moves::begin::begin_moves;
 use crate::master::moves::changes::{change_move, end_leftover};
 use crate::master::moves::import::adopt_decommissions;
 use crate::master::replicas::cleanup::still_leads;
-use crate::plan::moves::waits::Reason;
+use crate::plan::waits::Reason;
 pub use disks::DiskDecommission;
 pub use meta::MetaMove;
 pub use meta_nodes::MetaNodeDecommission;

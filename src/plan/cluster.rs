@@ -5,13 +5,17 @@ pub mod capability;
 pub mod changed;
 pub mod liveness;
 pub mod maintenance;
+pub mod meta_drains;
 pub mod names;
+pub mod partition;
+pub mod pieces;
+pub mod records;
 pub mod replica_life;
 pub mod reports;
 pub mod safeguards;
 pub mod settings;
-pub mod statistics;
 pub mod stuck;
+pub mod usable;
 
 use crate::cluster::liveness::Liveness;
 use crate::cluster::reports::{DataNodeReport, MetaNodeReport, Reports};

@@ -4,6 +4,7 @@ pub mod backups;
 pub mod bandwidth;
 pub mod compare;
 pub mod copies;
+pub mod last_sizes;
 pub mod meta_agreement;
 pub mod meta_contents;
 pub mod meta_scrub;

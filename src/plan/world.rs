@@ -11,13 +11,12 @@ use crate::cluster::settings::Rules;
 use crate::go::List;
 use crate::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
 use crate::limits::{DATA_PARTITION_SIZE_DEFAULT, GIB};
-use crate::model::PartitionKind;
 use crate::model::{
-    ClusterValue, DataNode, DataPartition, MediaType, MetaNode, MetaPartition, NodeSet, Record,
-    StorageClass, Volume, Zone,
+    ClusterValue, DataNode, DataPartition, MediaType, MetaNode, MetaPartition, NodeSet,
+    PartitionKind, Record, StorageClass, Volume, Zone,
 };
-use crate::moves::room::Incoming;
 use crate::placement::eligibility::{Chooser, NewReplica};
+use crate::placement::room::Incoming;
 use crate::state::State;
 use crate::wire::reply::ApiError;
 use crate::wire::report::{

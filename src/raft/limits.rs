@@ -34,7 +34,7 @@ pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(1);
 /// A missing leader is logged after this time.
 pub const LEADERLESS_SAID_AFTER: Duration = Duration::from_secs(10);
 /// Sending a whole snapshot.
-pub const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
+pub const SNAPSHOT_TIMEOUT: Duration = Duration::from_mins(10);
 /// Waiting for the answer to a whole snapshot. In a group of two, nothing is committed meanwhile.
 pub const SNAPSHOT_ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// A snapshot is kept this long after its last sending, for the next peer that needs it.

@@ -4,10 +4,10 @@ use super::units::age;
 use crate::limits::NODE_TIMEOUT;
 use crate::model::own::slow::{Mark, Steering};
 use crate::model::{Autopilot, Brake, Cause};
-use crate::plan::autopilot::{Status, explain};
+use crate::plan::autopilot::Status;
 use crate::plan::cluster::Cluster;
-use crate::plan::moves::waits::Reason;
 use crate::plan::volumes::steering::OTHERS_MIN;
+use crate::plan::waits::{Reason, explain};
 
 /// What becomes of the replicas of an unreachable node.
 pub fn outage_text(record: &Autopilot, status: &Status, addr: &str) -> String {

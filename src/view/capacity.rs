@@ -2,7 +2,7 @@
 
 use super::units::{count, size};
 use crate::model::MediaType;
-use crate::plan::placement::capacity::Verdict;
+use crate::plan::autopilot::capacity::Verdict;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -10,8 +10,10 @@ use crate::model::cubefs::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{DataPartition, MetaPartition, PartitionStatus, Volume, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::integrity::copies::{hosts_in_view, is_withheld};
+use crate::plan::cluster::records::last_of_volume;
+use crate::plan::integrity::copies::is_withheld;
 use crate::plan::recovery::confirmed::has_current_hosts;
+use crate::plan::volumes::client_hosts::hosts_in_view;
 use crate::plan::volumes::steering::Detour;
 use crate::plan::volumes::volume::{Facts, class_stats};
 use crate::plan::volumes::{data_partition, meta_partition};
@@ -46,7 +48,7 @@ pub fn meta_partitions_where(
     volume: &Volume,
     test: impl Fn(&MetaPartition) -> bool,
 ) -> Vec<MetaPartitionView> {
-    let last = meta_partition::last_of_volume(cluster.state, volume.id).map(|p| p.partition_id);
+    let last = last_of_volume(cluster.state, volume.id).map(|p| p.partition_id);
     let of_volume = cluster.state.meta_partitions_of_volume(volume.id).filter(|p| test(p));
     of_volume
         .map(|p| meta_partition_view(cluster, p, volume.forbidden, Some(p.partition_id) == last))

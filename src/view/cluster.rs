@@ -13,7 +13,7 @@ use crate::model::cubefs::pools::DEFAULT_REGION;
 use crate::model::{Counter, MediaType, StorageClass, Volume};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::cluster::statistics::{NodesTotal, Statistics, ZoneNodes};
+use crate::plan::volumes::statistics::{NodesTotal, Statistics, ZoneNodes};
 use crate::plan::volumes::volume;
 use crate::state::State;
 use crate::wire::report::StatOfStorageClass;

@@ -12,10 +12,11 @@ use crate::model::{
     RestoreReplica, Volume, VolumeType,
 };
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::partition::{Partition, forbids_proto_0, lost_its_leader};
 use crate::plan::cluster::reports::{DataPartitionReports, DataReplica as Reported};
 use crate::plan::placement::racks;
-use crate::plan::volumes::data_partition::{Assessment, assess, forbids_proto_0, lost_its_leader};
-use crate::plan::volumes::partition::Partition;
+use crate::plan::volumes::data_partition::assess;
+use crate::plan::volumes::findings::Assessment;
 use crate::plan::volumes::volume::Facts;
 use crate::wire::peer::Peer;
 use crate::wire::report::StatOfStorageClass;

@@ -9,11 +9,10 @@ use crate::model::key::Key;
 use crate::model::{DataNode, DataPartition, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::records::{is_surveyed, was_restored};
 use crate::plan::recovery::readdressed::may_bring;
 use crate::plan::recovery::strays::strays_on;
-use crate::plan::recovery::unrecorded::{
-    has_moved_away, ids_in_doubt, is_surveyed, is_unrecorded, was_restored,
-};
+use crate::plan::recovery::unrecorded::{has_moved_away, ids_in_doubt, is_unrecorded};
 use crate::state::State;
 use serde::Serialize;
 use std::collections::BTreeSet;

@@ -8,8 +8,8 @@ use super::meta_partition::MetaPartitionView;
 use crate::ids::PartitionId;
 use crate::model::PartitionStatus;
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::partition::{Partition, has_unheard_hosts, life};
 use crate::plan::cluster::replica_life::Life;
-use crate::plan::volumes::partition::{Partition, has_unheard_hosts, life};
 use std::collections::BTreeMap;
 
 /// A client tries 32 partitions of one medium before it fails a write.

@@ -5,7 +5,7 @@ use super::data_partition::DataPartitionsView;
 use crate::go;
 use crate::model::{DataPartition, MediaType, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::volumes::pieces::{Pieces, Scope};
+use crate::plan::cluster::pieces::{Pieces, Scope};
 use crate::plan::volumes::steering::Detour;
 use crate::plan::volumes::volume::Facts;
 use crate::wire::spliced::Piece;

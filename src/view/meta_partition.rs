@@ -7,14 +7,13 @@ use crate::ids::PartitionId;
 use crate::model::cubefs::pools::{DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{DataPartition, Freeze, MetaPartition, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::partition::{Partition, forbids_proto_0, lost_its_leader};
 use crate::plan::cluster::reports::MetaPartitionReports;
 use crate::plan::integrity::meta_contents::Differences;
 use crate::plan::placement::racks;
 use crate::plan::volumes::empty_partitions::is_empty;
-use crate::plan::volumes::meta_partition::{
-    Assessment, assess_one, forbids_proto_0, lost_its_leader,
-};
-use crate::plan::volumes::partition::Partition;
+use crate::plan::volumes::findings::Assessment;
+use crate::plan::volumes::meta_partition::assess_one;
 use crate::state::State;
 use crate::wire::peer::Peer;
 use crate::wire::report::{MetaPartitionLoadResponse, StatOfStorageClass};

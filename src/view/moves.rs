@@ -4,7 +4,7 @@
 use crate::go::GoTime;
 use crate::model::{Ending, Evidence, Move, PartitionKind, PastMove, Phase, Task};
 use crate::plan::cluster::Cluster;
-use crate::plan::moves::waits::Reason;
+use crate::plan::waits::Reason;
 use serde::{Deserialize, Serialize};
 
 /// A move, under way or over.

@@ -6,7 +6,7 @@ use super::data_partition::{
 use super::meta_partition::MetaPartitionInfo;
 use super::{client, inherited};
 use crate::go::List;
-use crate::plan::volumes::partition::{Partition, leader};
+use crate::plan::cluster::partition::{Partition, leader};
 use crate::plan::world::{World, data_report};
 
 #[test]

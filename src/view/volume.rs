@@ -9,7 +9,7 @@ use crate::model::cubefs::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{MediaType, StorageClass, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::reports::{MetaPartitionReports, sum};
-use crate::plan::volumes::partition::Findings;
+use crate::plan::volumes::findings::Findings;
 use crate::plan::volumes::{usage_limits, volume};
 use crate::wire::report::StatOfStorageClass;
 use serde::ser::SerializeMap;

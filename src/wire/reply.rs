@@ -19,7 +19,8 @@ pub struct ApiError {
     lack: Option<Lack>,
 }
 
-/// What a move lacks, where the master acts on that. It is stored with the move, and not sent.
+/// What a move lacks, where the master acts on that. It is not sent, but stored with the move, so
+/// a new variant needs a group version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Lack {

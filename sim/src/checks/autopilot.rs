@@ -8,7 +8,7 @@ use super::slots::{has_copied, lacks_quorum};
 use crate::checks::Invariant;
 use cfs_master::limits::GIB;
 use cfs_master::model::{Cause, Duty, Move, PartitionKind, Phase, Task};
-use cfs_master::plan::autopilot::record_of;
+use cfs_master::plan::cluster::records::record_of;
 use cfs_master::state::State;
 use cfs_master::wire::release::Release;
 

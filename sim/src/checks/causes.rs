@@ -4,7 +4,7 @@ use super::Violation;
 use super::ground::{Ground, distinct, machine};
 use crate::checks::Invariant;
 use cfs_master::model::{Cause, Move, PartitionKind};
-use cfs_master::plan::autopilot::record_of;
+use cfs_master::plan::cluster::records::record_of;
 use cfs_master::wire::release::Release;
 
 /// `space` relieves a disk down to 85 %. A report may still count replicas that have left.

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const CLEANED_VOLUME: &str = "emptied";
 
 /// The invariants checked for a simulated cluster. The indexes of G6 are recounted less often.
-const HERE: [Invariant; 6] = [
+const HERE: [invariants::Invariant; 6] = [
     invariants::counters_cover_ids,
     invariants::references_hold,
     invariants::hosts_are_distinct,

@@ -3,7 +3,7 @@
 use super::Violation;
 use crate::checks::Invariant;
 use cfs_master::model::{Move, PartitionKind, Phase};
-use cfs_master::plan::moves::queue::SET_LIMIT_DEFAULT;
+use cfs_master::plan::schedule::queue::SET_LIMIT_DEFAULT;
 use cfs_master::state::State;
 
 /// Judges the state in which `mv` has just got its target. Moves that copy nothing now do not count.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// Nothing has changed for so long, and no timer has run. A moved partition takes appends again, and is
 /// shown so, within 220 s.
-const STUCK_AFTER: Duration = Duration::from_secs(240);
+const STUCK_AFTER: Duration = Duration::from_mins(4);
 const LIVELOCK_AFTER: Duration = Duration::from_secs(3 * 3_600);
 
 /// Work that is needed only so often for one goal.
@@ -70,7 +70,7 @@ impl Convergence {
         } else if now > since + LIVELOCK_AFTER {
             Err(Violation::late(Invariant::L6, format!("still at work after {secs} s: {text}")))
         } else if now > since.max(self.busy_until) + STUCK_AFTER {
-            Err(Violation::late(invariant, format!("stuck after {secs} s: {text}")))
+            Err(Violation::late(*invariant, format!("stuck after {secs} s: {text}")))
         } else {
             Ok(())
         }

@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn a_deletion_that_is_final_early_is_seen() {
-        const DAY: Duration = Duration::from_secs(86_400);
+        const DAY: Duration = Duration::from_hours(24);
         let volume = Volume::new(VolumeId(8), "v", "o", 1, StorageClass::REPLICA_SSD);
         let marked = Volume { status: VolumeStatus::MARK_DELETE, ..volume.clone() };
         let left = Some(DAY.as_secs() as i64);

@@ -6,7 +6,7 @@ use super::ground::Ground;
 use super::slots::is_idle;
 use crate::checks::Invariant;
 use cfs_master::model::{Actor, DecommissionDisk, DecommissionStatus, Move, PartitionKind, Phase};
-use cfs_master::plan::autopilot::record_of;
+use cfs_master::plan::cluster::records::record_of;
 
 /// Judges the state in which a data move has just got a target that no request has named.
 pub fn limits(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {

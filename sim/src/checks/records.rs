@@ -6,7 +6,7 @@ use crate::checks::Invariant;
 use cfs_master::env::{Batch, Op};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Damage, Key, Move, PartitionKind, Phase, key};
-use cfs_master::plan::moves::fence;
+use cfs_master::plan::volumes::fence;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

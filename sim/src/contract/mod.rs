@@ -1,6 +1,6 @@
 //! The contract of the seams: what the program may rely on, written once and run on both sides of
 //! every seam: in the simulated world (`sim/tests/directed/contract.rs`) and on tokio with RocksDB
-//! (`tests/suite/seams.rs`). A case panics when the contract is broken.
+//! (`tests/raft/seams.rs`). A case panics when the contract is broken.
 
 pub mod network;
 pub mod storage;

@@ -42,7 +42,7 @@ const SEC: Duration = Duration::from_secs(1);
 /// A node opens its replicas within this time.
 const LOADS_WITHIN: Duration = Duration::from_secs(40);
 /// A leader has compared the raft members of all replicas by then.
-const MEMBERS_CHECKED_WITHIN: Duration = Duration::from_secs(360);
+const MEMBERS_CHECKED_WITHIN: Duration = Duration::from_mins(6);
 /// A mishap waits for a request this long after the last fault.
 const MISHAPS_WAIT_FOR: Duration = Duration::from_secs(20);
 

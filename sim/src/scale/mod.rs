@@ -6,7 +6,8 @@ mod verification;
 
 use cfs_master::master::rehearsal::{Engine, Event, Link, Scheduled, Snapshot, plan, rehearse};
 use cfs_master::model::{AutopilotSettings, Duty};
-use cfs_master::plan::autopilot::{WhatIf, record_of};
+use cfs_master::plan::autopilot::WhatIf;
+use cfs_master::plan::cluster::records::record_of;
 use model::Model;
 use shape::{NODE_BYTES, SET_SIZE, Shape, addr};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,8 +15,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(3_600);
-const DAY: Duration = Duration::from_secs(86_400);
+const HOUR: Duration = Duration::from_hours(1);
+const DAY: Duration = Duration::from_hours(24);
 const NODES: usize = 3 * SET_SIZE;
 /// The goal of balancing: the distance of every node from the mean.
 const BAND: f64 = 0.015;

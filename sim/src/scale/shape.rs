@@ -10,7 +10,7 @@ use cfs_master::model::{
     Record, ReplicaDisk, StorageClass, Volume,
 };
 use cfs_master::plan::cluster::settings::Rules;
-use cfs_master::plan::placement::{self, Fit, NodeMemory, NodeSelector};
+use cfs_master::plan::placement::{self, NodeMemory, NodeSelector, Usable};
 use cfs_master::state::State;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -91,7 +91,7 @@ impl Shape {
             total,
             used: nodes[n].used(),
             available: total - nodes[n].used(),
-            fit: Fit::Yes,
+            fit: Usable::Yes,
             excluded: false,
         });
         let (candidates, mut random) = (Vec::from_iter(candidates), || stream.below(u64::MAX));

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// An object node polls every five minutes. One request, or a scan, does not last this long.
-const POLLS_FOR: Duration = Duration::from_secs(240);
+const POLLS_FOR: Duration = Duration::from_mins(4);
 
 /// What this master has seen programs do.
 #[derive(Default)]

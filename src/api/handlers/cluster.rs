@@ -9,7 +9,7 @@ use crate::master;
 use crate::master::adoption::has_called;
 use crate::master::leadership::Leadership;
 use crate::plan::cluster::Cluster;
-use crate::plan::cluster::statistics::Statistics;
+use crate::plan::volumes::statistics::Statistics;
 use crate::view::cluster::{
     About, ClusterInfo, ClusterStatInfo, ClusterView, UpgradeCompatibleSettings,
 };

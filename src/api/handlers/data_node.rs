@@ -17,7 +17,7 @@ use crate::model::{
     Counter, DataNode, DecommissionDisk, DecommissionStatus, MetaNode, PartitionKind,
 };
 use crate::mutants::mutant;
-use crate::plan::placement::usable::{data_count_ok, data_node_writable};
+use crate::plan::cluster::usable::{data_count_ok, data_node_writable};
 use crate::state::{State, Txn};
 use crate::view::disk::{DataDecommissionProgress, DecommissionedDisks, FirstHostRepairInfo};
 use crate::view::node::DataNodeInfo;

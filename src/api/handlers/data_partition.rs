@@ -19,9 +19,9 @@ use crate::master::scrub;
 use crate::master::settings::UNFREEZE;
 use crate::model::{DataPartition, MediaType, PartitionStatus, RestoreReplica, Volume};
 use crate::mutants::mutant;
-use crate::plan::moves::drain::generation;
+use crate::plan::cluster::partition::Partition;
+use crate::plan::cluster::records::generation;
 use crate::plan::moves::mark::DecommissionRequest;
-use crate::plan::volumes::partition::Partition;
 use crate::plan::volumes::volume::{used_bytes, writable_by_media};
 use crate::view::data_partition::{
     BadReplicaMetaResponse, DataPartitionDiagnosis, DataPartitionInfo,

@@ -7,7 +7,7 @@ use crate::api::routing::request::Ctx;
 use crate::api::routing::route::*;
 use crate::master::volumes::marking::deletes_at_once;
 use crate::model::User;
-use crate::plan::moves::drain::meta::COUNT_DEFAULT;
+use crate::plan::cluster::meta_drains::COUNT_DEFAULT;
 use crate::plan::volumes::volume::{inode_count, used_bytes};
 use crate::state::State;
 use crate::view::deletion::{DeletionView, encoded, size};

@@ -16,7 +16,7 @@ use crate::master;
 use crate::master::moves::drains::meta_nodes;
 use crate::master::moves::{MetaMove, MetaNodeDecommission};
 use crate::model::{MetaNode, PartitionKind};
-use crate::plan::placement::usable::meta_node_can_allocate;
+use crate::plan::cluster::usable::meta_node_can_allocate;
 use crate::state::State;
 use crate::view::node::MetaNodeInfo;
 use crate::wire::reply::{ApiError, errors, no_node};

@@ -7,6 +7,7 @@ mod update;
 
 use crate::master;
 use crate::mutants::mutant;
+use crate::plan::cluster::partition::{forbids_proto_0, live_hosts};
 pub use update::auth_key;
 pub(super) use update::{is_auth_key, wrong_key};
 
@@ -22,8 +23,8 @@ use crate::model::{PartitionKind, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::placement::zone_check;
 use crate::plan::volumes::storage_class::{available, class_name, class_names, scope};
+use crate::plan::volumes::volume;
 use crate::plan::volumes::writes::note_reopening;
-use crate::plan::volumes::{data_partition, meta_partition, volume};
 use crate::view::tx_mask;
 use crate::view::volume::{SimpleVolView, VolInfo};
 use crate::wire::reply::{ApiError, code, errors, quoted};
@@ -527,11 +528,9 @@ pub async fn add_storage_class(ctx: Ctx) -> Result<Reply, ApiError> {
 /// partitions must do so too; data partitions without a live host do not count.
 fn forbids_old_clients(cluster: &Cluster<'_>, volume: &Volume, force: bool) -> bool {
     let data = |dp: &Arc<crate::model::DataPartition>| {
-        data_partition::live_hosts(cluster, &**dp).is_empty()
-            || data_partition::forbids_proto_0(cluster, &**dp)
+        live_hosts(cluster, &**dp).is_empty() || forbids_proto_0(cluster, &**dp)
     };
-    let meta =
-        |mp: &Arc<crate::model::MetaPartition>| meta_partition::forbids_proto_0(cluster, &**mp);
+    let meta = |mp: &Arc<crate::model::MetaPartition>| forbids_proto_0(cluster, &**mp);
     volume.forbid_write_op_of_proto_ver0
         && (force
             || (cluster.state.data_partitions_of_volume(volume.id).all(data)

@@ -3,7 +3,7 @@
 use crate::go;
 use crate::ids::VolumeId;
 use crate::model::Volume;
-use crate::plan::cluster::statistics::Statistics;
+use crate::plan::volumes::statistics::Statistics;
 use crate::state::State;
 use crate::view::cluster::volume_stats;
 use crate::view::node::NodeView;

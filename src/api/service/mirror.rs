@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Evidence of this age is not served while it cannot be refreshed.
-const STALE_AFTER: Duration = Duration::from_secs(120);
+const STALE_AFTER: Duration = Duration::from_mins(2);
 
 /// Besides `/status`. Other reads would pass off incomplete records as whole, in a backup or to a node.
 const SERVED: &[&str] = &[

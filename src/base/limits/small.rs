@@ -61,22 +61,22 @@ limits! {
     /// Requests that wait for a leader; others are answered at once, but for those of starting nodes.
     waiting_for_leader_max: usize = 4_096, small: 1;
     /// The outcome of such a request is kept this long, for a client that repeats it.
-    outcome_kept_for: Duration = Duration::from_secs(600), small: Duration::from_secs(120);
+    outcome_kept_for: Duration = Duration::from_mins(10), small: Duration::from_secs(120);
     /// A node that did not answer a creation is avoided for this long, if the others suffice.
-    silent_node_avoided_for: Duration = Duration::from_secs(300), small: Duration::from_secs(1);
+    silent_node_avoided_for: Duration = Duration::from_mins(5), small: Duration::from_secs(1);
     /// How often the remaining delay of a deletion is stored: a change of leader adds up to this.
-    deletion_count_interval: Duration = Duration::from_secs(600), small: Duration::from_secs(30);
+    deletion_count_interval: Duration = Duration::from_mins(10), small: Duration::from_secs(30);
     /// A new leader gives no job to lc nodes before this.
-    lc_jobs_after: Duration = Duration::from_secs(600), small: Duration::from_secs(12);
+    lc_jobs_after: Duration = Duration::from_mins(10), small: Duration::from_secs(12);
     /// A scan without a report for this long is queued again.
-    lc_scan_lost_after: Duration = Duration::from_secs(1200), small: Duration::from_secs(60);
+    lc_scan_lost_after: Duration = Duration::from_mins(20), small: Duration::from_secs(60);
     /// A flash group without an active node begins to give up its slots after this.
-    flash_group_lost_after: Duration = Duration::from_secs(600), small: Duration::from_secs(30);
+    flash_group_lost_after: Duration = Duration::from_mins(10), small: Duration::from_secs(30);
     /// A flash group that had no slots for this long, seconds, gets them back bit by bit.
     flash_empty_for_long_secs: i64 = 2 * 86_400, small: 60;
     /// A tombstone of a partition stays at least this long: longer than any packet that could bring a
     /// replica back.
-    tombstone_kept: Duration = Duration::from_secs(600), small: Duration::from_secs(150);
+    tombstone_kept: Duration = Duration::from_mins(10), small: Duration::from_secs(150);
     /// Replicas that are deleted because of tombstones in one round.
     deletions_per_round_max: usize = 1_024, small: 8;
     /// Deletions that wait for nodes at a time.
@@ -90,7 +90,7 @@ limits! {
     /// Changes of which it is remembered who asked for them.
     audit_records_kept: usize = 10_000, small: 20;
     /// Empty meta partitions are frozen this long after they became read-only.
-    freeze_after: Duration = Duration::from_secs(600), small: Duration::from_secs(30);
+    freeze_after: Duration = Duration::from_mins(10), small: Duration::from_secs(30);
     /// The outcome of freezing or cleaning them is kept this long.
     clean_task_kept: Duration = Duration::from_secs(24 * 3600), small: Duration::from_secs(60);
     /// The record of a disk that was emptied is kept this long, seconds.

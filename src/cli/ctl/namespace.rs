@@ -25,7 +25,7 @@ const ROUNDS: u32 = 5;
 const ROUND_PAUSE: Duration = Duration::from_secs(2);
 const RESPONDS_WITHIN: Duration = Duration::from_secs(10);
 /// Requests to a partition that has failed all rounds fail at once for this long.
-const SKIPPED_FOR: Duration = Duration::from_secs(300);
+const SKIPPED_FOR: Duration = Duration::from_mins(5);
 
 #[derive(Args, Clone, Copy)]
 pub struct Pace {

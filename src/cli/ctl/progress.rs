@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
 /// Masters that restart or elect a leader answer again within this time.
-pub const NO_ANSWER_FOR: Duration = Duration::from_secs(120);
+pub const NO_ANSWER_FOR: Duration = Duration::from_mins(2);
 /// A note may hold a countdown, and then changes with each poll.
 const NOTE_EVERY: Duration = Duration::from_secs(15);
 const BAR_STEPS: f64 = 1_000.0;

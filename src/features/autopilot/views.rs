@@ -2,9 +2,10 @@
 
 use crate::model::own::slow::{Marks, Steering};
 use crate::model::{Autopilot, Brake, Cause, Duty, DutyMode};
-use crate::plan::autopilot::{Obstacle, Preview, Progress, Proposal, Spread, Status, explain};
+use crate::plan::autopilot::{Preview, Progress, Proposal, Spread, Status};
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::reports::sum;
+use crate::plan::waits::{Obstacle, explain};
 use crate::view::autopilot::{down_secs, outage_text, slow_text};
 use crate::view::units::{age, count, size};
 use crate::wire::reply::printable;

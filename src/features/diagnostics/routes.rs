@@ -19,7 +19,7 @@ use crate::api::routing::route::*;
 use crate::features::diagnostics::rules::tolerance;
 use crate::ids::PartitionId;
 use crate::model::{InternedList, Move, PartitionKind, QuietKind, Silence};
-use crate::plan::autopilot::record_of;
+use crate::plan::cluster::records::record_of;
 use crate::plan::moves::precedence;
 use crate::plan::moves::precedence::waits_behind;
 use crate::view::autopilot::{outage_text, wait_text};

@@ -22,7 +22,7 @@ use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::liveness::Liveness;
 use crate::plan::cluster::reports::NodeKey;
-use crate::plan::volumes::partition::Found;
+use crate::plan::volumes::findings::Found;
 use crate::state::{State, Txn};
 use crate::view::health_code::Code;
 use crate::view::incident::Incident;

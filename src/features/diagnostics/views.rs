@@ -12,7 +12,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::cluster::liveness::Liveness;
 use crate::plan::integrity::copies::{is_condemned, unverified};
 use crate::plan::integrity::overdue;
-use crate::plan::placement::margin::{Margin, Margins};
+use crate::plan::volumes::margin::{Margin, Margins};
 use crate::state::State;
 use crate::view::health_code::Code;
 use crate::view::incident::Incident;

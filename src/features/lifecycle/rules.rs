@@ -24,7 +24,7 @@ use std::time::Duration;
 /// A new leader refuses to start scans by hand before this.
 pub const LC_START_AFTER: Duration = Duration::from_secs(12);
 /// A deletion of a version is dropped this long after its end, or after its last report.
-pub const LC_DELETION_KEPT: Duration = Duration::from_secs(600);
+pub const LC_DELETION_KEPT: Duration = Duration::from_mins(10);
 /// Versions that wait for deletion at a time.
 pub const LC_DELETIONS_WAITING_MAX: usize = 10_000;
 

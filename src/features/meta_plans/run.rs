@@ -2,16 +2,17 @@
 //!
 //! The plan and its status are a record, so a new leader goes on with it.
 
-use crate::features::meta_plans::rules::execution;
-use crate::features::meta_plans::rules::{Draft, kind, not_enough, relieve, status, unheard};
+use crate::features::meta_plans::rules::{
+    Draft, execution, kind, not_enough, relieve, status, unheard,
+};
 use crate::ids::Term;
 use crate::master::Master;
 use crate::master::moves::MetaMove;
 use crate::master::moves::drains::meta_nodes;
 use crate::master::moves::requests::Requests;
 use crate::model::{Actor, BalancePlan, Key, MetaNode, PartitionBalance, PartitionKind};
-use crate::plan::cluster::Cluster;
-use crate::plan::moves::drain;
+use crate::plan::cluster::{Cluster, meta_drains};
+use crate::plan::schedule::meta_plan;
 use crate::state::{State, Txn};
 use crate::view::moves::PlannedMove;
 use crate::wire::reply::{ApiError, errors};
@@ -112,7 +113,7 @@ pub(super) async fn drain_node(
                 meta_nodes::forget(txn, addr);
                 txn.put(plan);
             } else {
-                txn.put(drain::meta::removal(addr, actor, asked, term));
+                txn.put(meta_drains::removal(addr, actor, asked, term));
             }
             Ok(Ok(()))
         })
@@ -126,13 +127,13 @@ fn other_plan() -> ApiError {
 
 /// A new drain may replace the plan: it is done, or it is that of a drain that has failed or was undone.
 fn has_ended(state: &State, plan: &BalancePlan) -> bool {
-    let is_open = |addr| drain::meta::plan_of(state, addr).is_some();
+    let is_open = |addr| meta_drains::plan_of(state, addr).is_some();
     plan.status == status::DONE
         || plan.drained_node().is_some_and(|addr| plan.status == status::ERROR || !is_open(addr))
 }
 
 pub(super) fn drain_plan(cluster: &Cluster<'_>, addr: &str) -> Result<BalancePlan, ApiError> {
-    let (state, plan) = (cluster.state, drain::meta::plan::draft(cluster, addr));
+    let (state, plan) = (cluster.state, meta_plan::draft(cluster, addr));
     if plan.total == 0 {
         return Ok(plan);
     }

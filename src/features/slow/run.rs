@@ -9,7 +9,7 @@ use crate::master::replicas::leaders::ask_to_lead;
 use crate::model::own::slow::Marks;
 use crate::model::{Duty, DutyMode, PartitionKind};
 use crate::nodes::{CallError, ping};
-use crate::plan::autopilot::record_of;
+use crate::plan::cluster::records::record_of;
 use futures::future::join_all;
 use std::time::Duration;
 

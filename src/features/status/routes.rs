@@ -19,7 +19,7 @@ use crate::ids::PartitionId;
 use crate::master::group::masters::silent_from_now;
 use crate::model::{PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::volumes::partition::Found;
+use crate::plan::volumes::findings::Found;
 use crate::wire::reply::{ApiError, code, quoted};
 
 const EVENTS: &[Input] = &[may("since", Text), may("about", Text), may("count", U32)];

@@ -11,7 +11,7 @@ use crate::master::Master;
 use crate::master::access::caller::own_work;
 use crate::model::{MetaPartition, VersionList};
 use crate::mutants::mutant;
-use crate::plan::volumes::partition::leader;
+use crate::plan::cluster::partition::leader;
 use crate::quorum::Quorum;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::{FLAG_MULTI_VERSION, Packet, Version};

@@ -15,7 +15,7 @@ use std::time::Duration;
 /// How long a cluster learns: programs that are restarted weekly are seen too.
 pub const LEARNS_FOR_SECS: i64 = 7 * 86_400;
 /// Every object node has polled twice within this time.
-const HEARD_ALL_AFTER: Duration = Duration::from_secs(660);
+const HEARD_ALL_AFTER: Duration = Duration::from_mins(11);
 /// The same, with time for changes of leader.
 const BEGINS_FOR_SECS: i64 = 1_800;
 

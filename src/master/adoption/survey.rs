@@ -7,9 +7,8 @@ use crate::model::{Key, PartitionKind, Restored, Survey};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::capability::LOST_DISKS;
-use crate::plan::recovery::unrecorded::{
-    ids_ahead, is_surveyed, silent_hosts, unrecorded, was_restored,
-};
+use crate::plan::cluster::records::{is_surveyed, was_restored};
+use crate::plan::recovery::unrecorded::{ids_ahead, silent_hosts, unrecorded};
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, quoted};
 use std::collections::BTreeSet;

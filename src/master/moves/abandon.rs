@@ -8,10 +8,10 @@ use super::replicas::stray;
 use crate::master::Master;
 use crate::model::{Actor, DataPartition, Ending, Key, Leftover, Move, PartitionKind, Phase, Task};
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::partition::Partition;
 use crate::plan::moves::MoveChange;
 use crate::plan::moves::allowed::is_healthy;
 use crate::plan::moves::gate::{Basis, permit};
-use crate::plan::volumes::partition::Partition;
 use crate::wire::reply::{ApiError, errors};
 
 /// Ends this move now.

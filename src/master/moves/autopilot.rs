@@ -8,12 +8,12 @@ use crate::model::{
     Actor, Autopilot, Cause, DataPartition, DecommissionType, Duty, Key, Move, PartitionKind,
     RestoreReplica, Task,
 };
-use crate::plan::autopilot::{Decision, Proposal, record_of};
+use crate::plan::autopilot::{Decision, Proposal};
+use crate::plan::cluster::partition::{is_stuck, life, live_hosts};
+use crate::plan::cluster::records::{generation, record_of};
 use crate::plan::cluster::replica_life::Life;
-use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::plan::moves::precedence::Rank;
-use crate::plan::volumes::partition::{is_stuck, life, live_hosts};
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, errors};
 

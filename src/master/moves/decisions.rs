@@ -14,14 +14,15 @@ use crate::mutants::mutant;
 use crate::plan::autopilot::Targets;
 use crate::plan::cluster::capability::members;
 use crate::plan::cluster::{Cluster, Moment};
-use crate::plan::moves::meta::{self, target};
 use crate::plan::moves::movable::{Effect, Stamp};
 use crate::plan::moves::precedence::Rank;
-use crate::plan::moves::queue::{self, Loads};
-use crate::plan::moves::waits::Reason;
 use crate::plan::moves::{
-    Action, AfterAnswer, Answer, Ask, MoveChange, MoveView, allowed, fence, leftover,
+    Action, AfterAnswer, Answer, Ask, MoveChange, MoveView, allowed, leftover, meta,
 };
+use crate::plan::schedule::meta_target;
+use crate::plan::schedule::queue::{self, Loads};
+use crate::plan::volumes::fence;
+use crate::plan::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use std::cmp::Reverse;
@@ -247,7 +248,7 @@ impl Decisions<'_> {
                         admitted
                     }
                     (_, Some(mp)) if mv.kind == PartitionKind::Meta => {
-                        target::admit(&cluster, &mut live.selectors, &mut targets, mp, mv)
+                        meta_target::admit(&cluster, &mut live.selectors, &mut targets, mp, mv)
                     }
                     _ => continue,
                 };

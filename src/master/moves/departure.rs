@@ -5,7 +5,7 @@ use crate::ids::PartitionId;
 use crate::model::{Actor, Damage, FindingKind, Key, Leftover, Move, PartitionKind, Retention};
 use crate::mutants::mutant;
 use crate::plan::integrity::backups;
-use crate::plan::integrity::copies::stale_heir;
+use crate::plan::integrity::copies::{has_heir, stale_heir};
 use crate::plan::moves::gate;
 use crate::state::{State, Txn};
 
@@ -42,7 +42,7 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
     let key = Key::Damage(id).to_string();
     let Some(mut damage) = txn.read::<Damage>(&key).as_deref().cloned() else { return };
     let hosts = Vec::from_iter(dp.hosts.iter().filter(|it| **it != mv.from).cloned());
-    if !gate::has_heir(mv) && !mutant!("damage ends with its witness") {
+    if !has_heir(mv) && !mutant!("damage ends with its witness") {
         let old = Vec::from_iter(hosts.iter().filter(|it| **it != mv.to.addr).cloned());
         let is_chosen = mv.is_forced && mv.actor != Actor::Recover;
         edit_scrub(txn, |it| it.corrupt.inherit(&mut damage, &mv.from, &old, is_chosen));
@@ -50,7 +50,7 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
     // Until they are judged again, any host may be the last one with a version.
     for it in damage.findings.iter_mut().filter(|it| !it.certain && it.kind == FindingKind::Differs)
     {
-        if gate::has_heir(mv) || it.nodes != [mv.from.as_str()] {
+        if has_heir(mv) || it.nodes != [mv.from.as_str()] {
             it.nodes.clone_from(&hosts);
         }
     }

@@ -9,8 +9,8 @@ use crate::master::nodes::fresh::report_now;
 use crate::model::PartitionKind;
 use crate::mutants::mutant;
 use crate::plan::cluster::capability::FORWARDED_RESULT;
+use crate::plan::cluster::partition::counts_since;
 use crate::plan::moves::Answer;
-use crate::plan::volumes::partition::counts_since;
 use crate::wire::reply::ApiError;
 use std::time::Duration;
 

@@ -6,13 +6,13 @@ use super::decide;
 use crate::ids::PartitionId;
 use crate::limits;
 use crate::master::Master;
-use crate::master::live::Live;
 use crate::master::moves::replicas::{commit_request, same_move, wait_for_move, wait_until_free};
 use crate::model::{Actor, MetaPartition, Move, PartitionKey, PartitionKind, Task};
 use crate::plan::autopilot::Targets;
 use crate::plan::cluster::Cluster;
-use crate::plan::moves::meta::{allowed, target};
+use crate::plan::moves::meta::allowed;
 use crate::plan::placement::Selectors;
+use crate::plan::schedule::meta_target;
 use crate::view::moves::PlannedMove;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors};
@@ -56,7 +56,7 @@ impl MetaMove {
         let wrapped = |why: ApiError| self.wrapped(mp, &why);
         let given = (!self.to.is_empty()).then_some(self.to.as_str());
         let targets = &mut Targets::new(cluster);
-        let to = target::choose(cluster, selectors, targets, mp, (&self.from, given), &[])
+        let to = meta_target::choose(cluster, selectors, targets, mp, (&self.from, given), &[])
             .map_err(wrapped)?;
 
         allowed::is_time(mp, cluster.wall_secs).map_err(wrapped)?;
@@ -187,13 +187,16 @@ pub(crate) async fn add_any_meta_replica(
     id: PartitionId,
     from: &str,
 ) -> Result<(), ApiError> {
-    let (moment, mp) = (master.moment(), meta_partition_record(master, id)?);
-    let to = {
-        let Live { reports, selectors, .. } = &mut *master.live();
-        let cluster = moment.view(reports);
-        target::choose(&cluster, selectors, &mut Targets::new(&cluster), &mp, (from, None), &[])?
-    };
-    add_meta_replica(master, actor, id, &to.addr).await
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
+    wait_until_meta_free(master, id).await?;
+    // Within the transaction, the additions in flight count against the room of each node.
+    let added = commit_request(master, actor, term, |it, txn| {
+        let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
+        let (selectors, targets) = (&mut Selectors::default(), &mut Targets::new(&it.cluster));
+        let to = meta_target::choose(&it.cluster, selectors, targets, &mp, (from, None), &[])?;
+        it.add_meta(txn, id, &to.addr)
+    });
+    wait_for_move(master, (PartitionKind::Meta, id), added.await?, term).await
 }
 
 /// Moves a replica of a meta partition. Returns when the new replica is created. Once the old

@@ -5,11 +5,10 @@ use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::model::{DataPartition, DecommissionType, PartitionKind};
 use crate::plan::autopilot::{Refusal, Targets};
-use crate::plan::moves::MoveChange;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::Stamp;
-use crate::plan::moves::queue::{self, Loads};
-use crate::plan::moves::{allowed, disks, drain};
+use crate::plan::moves::{MoveChange, allowed, disks};
+use crate::plan::schedule::queue::{self, Loads, data_target};
 use crate::view::moves::PlannedMove;
 
 /// What emptying a disk would do.
@@ -102,7 +101,7 @@ fn preview(
         let mut marked = dp.clone();
         let mv = mark::mark(&cluster, &mut marked, request, &from, force, weight, &stamp);
         let is_replaced = is_planned && dp.hosts.len() <= usize::from(dp.replica_num);
-        match is_replaced.then(|| drain::data_target(&cluster, &mut targets, dp, &mv)) {
+        match is_replaced.then(|| data_target(&cluster, &mut targets, dp, &mv)) {
             Some(Ok(to)) => {
                 targets.take((PartitionKind::Data, dp.partition_id));
                 return planned(&from, &to, "move".into());

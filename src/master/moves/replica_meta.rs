@@ -14,12 +14,13 @@ use crate::model::{
 use crate::mutants::mutant;
 use crate::plan::autopilot::Targets;
 use crate::plan::cluster::Cluster;
+use crate::plan::moves::allowed;
 use crate::plan::moves::gate::{self, Basis};
 use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::replica_meta::Repair;
-use crate::plan::moves::room::Incoming;
-use crate::plan::moves::{allowed, fence};
 use crate::plan::placement::eligibility::{Chooser, NewReplica};
+use crate::plan::placement::room::Incoming;
+use crate::plan::volumes::fence;
 use crate::state::{State, Txn};
 use crate::wire::reply::{ApiError, errors};
 
@@ -133,7 +134,6 @@ pub(crate) async fn add_one(
     id: PartitionId,
 ) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
-    let to = choose_target(master, id)?;
     let added = commit_request(master, actor, term, |it, txn| {
         // A copy may have ended since the caller found the partition incomplete.
         let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
@@ -141,21 +141,20 @@ pub(crate) async fn add_one(
         if !allowed::lacks_replica(&dp, volume.dp_replica_num) {
             return Ok(());
         }
-        it.claiming(txn, (id, Rank::of(actor, None), ""), |txn| start_adding(it, txn, id, &to))
+        it.claiming(txn, (id, Rank::of(actor, None), ""), |txn| start_adding(it, txn, id))
     });
     added.await?;
     master.moves.wake();
     Ok(())
 }
 
-fn start_adding(
-    it: &Requests<'_>,
-    txn: &mut Txn,
-    id: PartitionId,
-    to: &str,
-) -> Result<(), ApiError> {
+/// The node is chosen within the transaction, so that the additions in flight count against its room.
+fn start_adding(it: &Requests<'_>, txn: &mut Txn, id: PartitionId) -> Result<(), ApiError> {
     let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-    allowed::may_gain(&it.cluster, &dp, to)?;
+    let (cluster, incoming) = (&it.cluster, Incoming::of(&it.cluster, None));
+    let replica = NewReplica::data(cluster, Chooser::Drain, &dp, "").beside(cluster, &incoming);
+    let to = &Targets::new(cluster).for_request((PartitionKind::Data, id), replica, &[])?;
+    allowed::may_gain(cluster, &dp, to)?;
     let to = txn.data_node_by_addr(to).ok_or(errors::DATA_NODE_NOT_EXISTS)?.peer();
     let base = asked(&dp, it.actor, it.cluster.wall_secs, it.term);
     let mut mv = Move { task: Task::Add, phase: Phase::Joining, to: to.clone(), ..base };
@@ -181,10 +180,6 @@ async fn repair_one(
     let wall = master.env.wall().secs();
     let peers_before =
         master.state().data_partitions.get(&id).map(|dp| dp.peers.clone()).unwrap_or_default();
-    let target = match repair {
-        Repair::AddOne => Some(choose_target(master, id)?),
-        _ => None,
-    };
     master
         .commit(ACTOR, |state, txn| {
             let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
@@ -224,9 +219,8 @@ async fn repair_one(
                     txn.put(left);
                 }
                 Repair::AddOne => {
-                    let to = target.as_deref().unwrap_or_default();
                     return Requests::now(master, state, &Actor::task(ACTOR), term, |it| {
-                        start_adding(it, txn, id, to)
+                        start_adding(it, txn, id)
                     });
                 }
             }
@@ -241,17 +235,4 @@ async fn repair_one(
         reported.remove_replica(addr);
     }
     Ok(())
-}
-
-/// Chooses the node for one more replica.
-fn choose_target(master: &Master, id: PartitionId) -> Result<String, ApiError> {
-    let moment = master.moment();
-    let dp = moment.state.data_partitions.get(&id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-    let reports = master.reports();
-    let cluster = moment.view(&reports);
-    let incoming = Incoming::of(&cluster, None);
-    let replica = NewReplica::data(&cluster, Chooser::Drain, dp, "").beside(&cluster, &incoming);
-    let to = Targets::new(&cluster).for_request((PartitionKind::Data, id), replica, &[])?;
-    master.live().selectors.count(PartitionKind::Data, &to);
-    Ok(to)
 }

@@ -4,8 +4,7 @@
 
 use super::changes::{make, stamp_at};
 use super::decommission::Marked;
-use super::displace::read_move;
-use super::displace::{Claim, displacing};
+use super::displace::{Claim, displacing, read_move};
 use super::meta::{is_new_host, moving};
 use super::replicas::{asked, asked_now, check_deletion, performing, start, taken};
 use super::{Deletion, MetaMove};
@@ -18,15 +17,17 @@ use crate::model::{
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::capability::may_copy;
+use crate::plan::cluster::partition::{is_lost, life};
 use crate::plan::cluster::replica_life::Life;
 use crate::plan::moves::gate::may_be_expelled;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::{Stamp, has_old_replica};
 use crate::plan::moves::precedence::Rank;
-use crate::plan::moves::room::Incoming;
-use crate::plan::moves::{MoveChange, allowed, fence, fields, meta};
+use crate::plan::moves::{MoveChange, allowed, fields, meta};
 use crate::plan::placement::eligibility::{Chooser, NewReplica, Site};
-use crate::plan::volumes::partition::{is_lost, life};
+use crate::plan::placement::room::Incoming;
+use crate::plan::schedule::meta_target;
+use crate::plan::volumes::fence;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors, no_node};
@@ -244,7 +245,7 @@ impl Requests<'_> {
         let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
         is_new_host(&mp, addr)?;
         meta::allowed::may_gain(cluster, &mp, addr)?;
-        meta::target::fits(cluster, &mp, "", addr)?;
+        meta_target::fits(cluster, &mp, "", addr)?;
         txn.expect_absent(&Key::Leftover(PartitionKind::Meta, id, addr.to_owned()).to_string());
         let node = txn.meta_node_by_addr(addr).ok_or_else(|| meta::allowed::unknown(addr))?;
         let mv = Move {

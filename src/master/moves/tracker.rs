@@ -9,7 +9,7 @@ use crate::model::{Move, PartitionKey, Phase};
 use crate::plan::moves::Memory;
 use crate::plan::moves::leftover::Known;
 use crate::plan::moves::reservations::Reservations;
-use crate::plan::moves::waits::Reason;
+use crate::plan::waits::Reason;
 use crate::state::State;
 use crate::wire::reply::ApiError;
 use rangemap::RangeSet;

@@ -8,8 +8,9 @@ use crate::limits;
 use crate::master::Master;
 use crate::model::{Admission, PartitionKind};
 use crate::mutants::mutant;
+use crate::plan::cluster::records::is_surveyed;
 use crate::plan::recovery::adoption::may_take_id;
-use crate::plan::recovery::unrecorded::{former_id, is_surveyed, silent_hosts};
+use crate::plan::recovery::unrecorded::{former_id, silent_hosts};
 use crate::wire::reply::{ApiError, code};
 
 /// The id that raft groups have for a node that registers, where the records may lack it.

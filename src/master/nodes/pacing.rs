@@ -21,7 +21,7 @@ const REPEATED_AFTER: Duration = Duration::from_secs(30);
 /// A healthy node answers within this time, if the leader has room.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(8);
 /// A node that responds but does not report is down after this time, however strained the leader is.
-const AWAITED_MAX: Duration = Duration::from_secs(300);
+const AWAITED_MAX: Duration = Duration::from_mins(5);
 /// Strain explains late reports for this long afterwards.
 const STRAIN_LASTS: Duration = Duration::from_secs(12);
 /// One ping can time out because the leader stood still.

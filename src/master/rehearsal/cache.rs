@@ -15,7 +15,7 @@ const COMPUTED_FOR: Duration = Duration::from_secs(5);
 /// The next one waits so many times as long as the last one took, however fast the subject changes.
 const REST_FACTOR: u32 = 6;
 /// A computation that has not ended by then has failed.
-const ENDS_WITHIN: Duration = Duration::from_secs(120);
+const ENDS_WITHIN: Duration = Duration::from_mins(2);
 
 /// Holds a forecast `T` about a subject `S`.
 pub(crate) struct Cache<S, T> {

@@ -4,7 +4,8 @@ use super::forecast::{STEPS_MAX, has_stalled};
 use super::{Engine, Snapshot};
 use crate::model::DecommissionStatus as Status;
 use crate::plan::autopilot::forecast::{DrainEnds, Drained};
-use crate::plan::moves::drain::{is_in_progress, meta};
+use crate::plan::cluster::meta_drains;
+use crate::plan::moves::drain::is_in_progress;
 use crate::state::State;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,7 +23,7 @@ fn statuses(state: &State) -> impl Iterator<Item = (Drained, Status)> + '_ {
     let disks = state.decommission_disks.values();
     let disks =
         disks.map(|it| ((it.src_addr.clone(), it.disk_path.clone()), it.decommission_status));
-    let meta = meta::goals(state).into_iter().map(move |addr| {
+    let meta = meta_drains::goals(state).into_iter().map(move |addr| {
         let is_empty = state.meta_partition_count_on(addr) == 0;
         (whole(addr), if is_empty { Status::SUCCESS } else { Status::RUNNING })
     });

@@ -2,14 +2,15 @@
 
 use super::engine::Engine;
 use crate::model::{DecommissionDisk, DecommissionStatus};
+use crate::plan::cluster::meta_drains;
 use crate::plan::moves::disks::{Tally, is_stuck, leavers, to_start};
-use crate::plan::moves::drain::{disk, meta, node};
+use crate::plan::moves::drain::{disk, node};
 use crate::state::State;
 
 impl Engine {
     pub(super) fn advance_drains(&mut self) {
         let state = self.state.clone();
-        for addr in meta::goals(&state) {
+        for addr in meta_drains::goals(&state) {
             self.commit(|it, txn| it.drain_meta_node(txn, addr));
         }
         let has_node = state

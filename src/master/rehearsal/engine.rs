@@ -11,8 +11,9 @@ use crate::master::moves::changes::{make_unless_overtaken, peers};
 use crate::master::moves::decisions::Decisions;
 use crate::master::moves::requests::Requests;
 use crate::model::{Actor, Autopilot, Duty, DutyMode, Move, PartitionKey, PartitionKind, Phase};
-use crate::plan::autopilot::{Decision, Pilot, ROUND_INTERVAL, Senses, record_of};
+use crate::plan::autopilot::{Decision, Pilot, ROUND_INTERVAL, Senses};
 use crate::plan::cluster::Moment;
+use crate::plan::cluster::records::record_of;
 use crate::plan::cluster::settings::Rules;
 use crate::plan::moves::{Action, AfterAnswer, MoveChange};
 use crate::state::{State, Txn};
@@ -22,13 +23,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// At the beginning the master has led for so long.
-const LED_FOR: Duration = Duration::from_secs(3_600);
+const LED_FOR: Duration = Duration::from_hours(1);
 /// While nothing happens, a step takes this part of the time since something did, up to the maximum.
 const STRIDE: (u32, Duration) = (30, Duration::from_secs(600));
 /// Budgets, windows and the fuse lift within this time.
 const AT_REST_AFTER: Duration = Duration::from_secs(25 * 3_600);
 /// By then every duty has seen the results of the last move.
-const SETTLED_AFTER: Duration = Duration::from_secs(3_600);
+const SETTLED_AFTER: Duration = Duration::from_hours(1);
 /// Actions of one move in a step.
 const ACTIONS_MAX: usize = 32;
 

@@ -3,13 +3,13 @@
 use super::{Engine, Event, Snapshot};
 use crate::model::{Duty, DutyMode};
 use crate::plan::autopilot::forecast::Forecast;
-use crate::plan::autopilot::record_of;
+use crate::plan::cluster::records::record_of;
 use std::time::Duration;
 
 /// Several hours of healing without a pause.
 pub(super) const STEPS_MAX: usize = 10_000;
 /// Beyond the autopilot's wait, `heal` pauses for no longer than this.
-const PAUSE_MAX: Duration = Duration::from_secs(900);
+const PAUSE_MAX: Duration = Duration::from_mins(15);
 
 /// As if `heal` were on, and an operator had approved the `lost` nodes. It is truncated once it `is_late`.
 pub(crate) fn forecast(

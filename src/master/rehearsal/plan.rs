@@ -2,7 +2,8 @@
 
 use super::{Engine, Event, Link, Snapshot};
 use crate::model::{Duty, DutyMode};
-use crate::plan::autopilot::{Preview, Progress, WhatIf, record_of};
+use crate::plan::autopilot::{Preview, Progress, WhatIf};
+use crate::plan::cluster::records::record_of;
 use std::time::Duration;
 
 /// Steps of one plan: days of work without a pause.

@@ -5,9 +5,10 @@ use crate::limits::GIB;
 use crate::model::{
     DataPartition, Duty, DutyMode, MediaType, PartitionKey, PartitionKind, ReplicaDisk,
 };
-use crate::plan::autopilot::{Obstacle, WhatIf};
+use crate::plan::autopilot::WhatIf;
+use crate::plan::autopilot::capacity::Verdict;
 use crate::plan::moves::drain::node::{self, NodeDecommission};
-use crate::plan::placement::capacity::Verdict;
+use crate::plan::waits::Obstacle;
 use crate::plan::world::choices::for_all;
 use crate::plan::world::{self, data_addr};
 use std::collections::BTreeMap;

@@ -3,7 +3,8 @@
 use super::impact::Harm;
 use super::{Engine, Event};
 use crate::model::{Duty, DutyMode, PartitionKind};
-use crate::plan::autopilot::{explain, record_of};
+use crate::plan::cluster::records::record_of;
+use crate::plan::waits::explain;
 use crate::view::units::{count, size};
 use serde::Serialize;
 use std::collections::BTreeSet;

@@ -2,12 +2,12 @@
 
 use crate::ids::PartitionId;
 use crate::model::{PartitionKey, PartitionKind, PartitionStatus, Phase};
+use crate::plan::cluster::partition::{self, leader, lives};
 use crate::plan::cluster::replica_life::Life;
 use crate::plan::cluster::reports::sum;
 use crate::plan::cluster::{Cluster, broken};
-use crate::plan::moves::meta::size::MetaSizes;
-use crate::plan::moves::room::size_of;
-use crate::plan::volumes::partition::{self, leader, lives};
+use crate::plan::placement::meta_size::MetaSizes;
+use crate::plan::placement::room::size_of;
 use crate::state::State;
 use crate::wire::release::Release;
 use cfs_master_base::quorum::Quorum;

@@ -7,12 +7,11 @@ use crate::master::replicas::checks::{Check, due};
 use crate::master::replicas::probes::is_suspicious;
 use crate::master::replicas::replica::on;
 use crate::model::PartitionKind;
+use crate::plan::cluster::partition::{leader, live_hosts};
 use crate::plan::cluster::reports::{MetaPartitionReports, sum};
 use crate::plan::integrity::meta_contents::{Differences, compare};
 use crate::plan::integrity::meta_scrub::counts_differ;
-use crate::plan::moves::room::has_free_space;
-use crate::plan::volumes::data_partition;
-use crate::plan::volumes::partition::leader;
+use crate::plan::placement::room::has_free_space;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::report::{LoadDataPartitionResponse, MetaPartitionLoadResponse};
@@ -58,7 +57,7 @@ pub fn load_data_partition(master: &Master, id: PartitionId) {
     let Some(record) = moment.state.data_partitions.get(&id) else { return };
     let hosts: Vec<String> = {
         let mut live = master.live();
-        let hosts = data_partition::live_hosts(&moment.view(&live.reports), &**record);
+        let hosts = live_hosts(&moment.view(&live.reports), &**record);
         let hosts: Vec<String> = hosts.into_iter().map(str::to_owned).collect();
         let reported = live.reports.data_partition_mut(id);
         reported.more.last_loaded_wall_secs = moment.wall_secs;

@@ -13,7 +13,7 @@ use crate::plan::integrity::copies::{
     gained_replica_at, gains_replica, hides_replica, renewal_secs,
 };
 use crate::plan::moves::Answer;
-use crate::plan::moves::fence::hides_replica_behind_fence;
+use crate::plan::volumes::fence::hides_replica_behind_fence;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::{FLAG_PROTO_VERSION, Packet};
 use crate::wire::peer::Peer;

@@ -7,8 +7,8 @@ use crate::master::moves::decommission::{Marked, mark_in};
 use crate::master::moves::replicas::makes_way;
 use crate::master::replicas::leaders::take_lead_from_hidden;
 use crate::model::{Actor, Damage, DecommissionType, Key, PartitionKind};
+use crate::plan::cluster::records::generation;
 use crate::plan::integrity::copies::may_hold_only_version;
-use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::wire::reply::ApiError;
 

@@ -13,7 +13,7 @@ use crate::master::replicas::replica::Replicas;
 use crate::model::{Damage, DataPartition, Finding, FindingKind, Key, Unlisted};
 use crate::mutants::mutant;
 use crate::plan::integrity::scrub::FINDINGS_MAX;
-use crate::plan::moves::fence;
+use crate::plan::volumes::fence;
 use crate::wire::reply::ApiError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,7 +21,7 @@ use std::time::Duration;
 /// Findings are confirmed this often: an overwrite, a deletion or the nodes' repair may end them.
 const CONFIRM_EVERY: Duration = Duration::from_secs(60);
 /// By then meta nodes have retried a deletion many times, and nodes have evened out a failed append.
-const ABSENCES_END_WITHIN: Duration = Duration::from_secs(3_600);
+const ABSENCES_END_WITHIN: Duration = Duration::from_hours(1);
 /// Partitions with absences that a leader keeps in mind.
 const SUSPECTS_MAX: usize = 4_096;
 

@@ -131,11 +131,11 @@ pub(super) async fn work(master: &Master) {
     while env.now() < until && !is_over && (looks > 0 || !pass.open.is_empty()) {
         let (state, began) = (master.state(), env.now());
         let has_opened_all =
-            pass.fill(&state, &overdue, &probes::unproven(master), &mut done, &mut looks);
+            pass.fill(&state, overdue, &probes::unproven(master), &mut done, &mut looks);
         let due = |id: &PartitionId| {
             let dp = state.data_partitions.get(id)?;
-            let due = overdue.due(dp).filter(|_| !probes::is_awaited(master, &overdue, *id))?;
-            (held.get(id) != Some(&due) || !is_disputed(&state, &overdue, dp)).then_some((*id, due))
+            let due = overdue.due(dp).filter(|_| !probes::is_awaited(master, overdue, *id))?;
+            (held.get(id) != Some(&due) || !is_disputed(&state, overdue, dp)).then_some((*id, due))
         };
         let mut open = Vec::from_iter(pass.open.iter().filter_map(due));
         let position =
@@ -163,7 +163,7 @@ pub(super) async fn work(master: &Master) {
                     positions.insert(id, (due, extent));
                     continue;
                 }
-                Ok(None) if is_disputed(&master.state(), &overdue, &state.data_partitions[&id]) => {
+                Ok(None) if is_disputed(&master.state(), overdue, &state.data_partitions[&id]) => {
                     held.insert(id, due);
                 }
                 Ok(None) => done.insert(id.0..id.0 + 1),
@@ -180,7 +180,7 @@ pub(super) async fn work(master: &Master) {
     let settled = change(master, "scrub", |_, scrub| {
         let stored = &mut scrub.overdue;
         positions.iter().for_each(|(id, (due, extent))| stored.set_position(*id, *due, *extent));
-        stored.settle(&done, &overdue);
+        stored.settle(&done, overdue);
         Ok(())
     });
     if (!done.is_empty() || !positions.is_empty())

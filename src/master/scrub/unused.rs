@@ -15,8 +15,8 @@ use crate::model::{Finding, FindingKind, Volume};
 use crate::mutants::mutant;
 use crate::nodes::read::Reader;
 use crate::nodes::write;
+use crate::plan::cluster::partition::leader;
 use crate::plan::integrity::copies::is_hidden;
-use crate::plan::volumes::partition::leader;
 use crate::verifier::BLOCK;
 use crate::wire::reply::{ApiError, errors};
 use crate::wire::request::Extent;
@@ -27,7 +27,7 @@ use std::time::Duration;
 
 /// A client that has stopped appending to an extent has told the meta nodes by then.
 const LISTED_WITHIN: Duration = Duration::from_secs(60);
-const RETRIED_AFTER: Duration = Duration::from_secs(600);
+const RETRIED_AFTER: Duration = Duration::from_mins(10);
 const WINDOW_MAX: u64 = 1 << 30;
 
 /// A partition, an extent, and the offset of a finding.

@@ -8,7 +8,7 @@ use crate::master::Master;
 use crate::master::replicas::loading::load_meta_replica;
 use crate::model::{MetaPartition, Volume, VolumeType};
 use crate::nodes::CallError;
-use crate::plan::volumes::partition::leader;
+use crate::plan::cluster::partition::leader;
 use crate::state::State;
 use crate::wire::extent_keys::Extents;
 use crate::wire::opcode::Opcode;

@@ -16,7 +16,7 @@ use crate::model::{
     Counter, DataPartition, Key, MetaPartition, PartitionKey, PartitionKind, Volume,
 };
 use crate::mutants::mutant;
-use crate::plan::volumes::volume;
+use crate::plan::cluster::records::may_be_removed;
 use crate::state::{State, Txn};
 use futures::future::join_all;
 
@@ -24,7 +24,7 @@ use futures::future::join_all;
 pub(crate) async fn delete_volumes(master: &Master, term: Term) {
     release_due_deletions(master).await;
     let state = master.state();
-    for id in state.volumes.values().filter(|v| volume::may_be_removed(v)).map(|v| v.id) {
+    for id in state.volumes.values().filter(|v| may_be_removed(v)).map(|v| v.id) {
         if still_leads(master, term).await {
             delete_partitions_of(master, id, term).await;
         }
@@ -126,7 +126,7 @@ async fn delete_volume_record(master: &Master, id: VolumeId) {
     let name = volume_name(master, id);
     let removed = master
         .commit("delete volume", |state, txn| {
-            if let Some(volume) = txn.volume(id).filter(|v| volume::may_be_removed(v)) {
+            if let Some(volume) = txn.volume(id).filter(|v| may_be_removed(v)) {
                 remove_volume(state, txn, &volume);
             }
             Ok(())

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A follower's view of a volume is kept no longer than this after the leader gave it.
-pub const FOLLOWER_VIEW_AGE_MAX: Duration = Duration::from_secs(300);
+pub const FOLLOWER_VIEW_AGE_MAX: Duration = Duration::from_mins(5);
 
 /// The data partitions or the meta partitions of a volume.
 pub type Of = (PartitionKind, VolumeId);

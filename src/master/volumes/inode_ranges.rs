@@ -13,10 +13,10 @@ use crate::master::volumes::volume::volume_name;
 use crate::model::{MetaPartition, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::recovery::unrecorded::was_restored;
+use crate::plan::cluster::partition::{leader, live_hosts};
+use crate::plan::cluster::records::{last_of_volume, was_restored};
 use crate::plan::volumes::meta_partition::{
-    self, Split, end_to_propose, has_agreed, last_of_volume, leader, live_hosts, new_end_allowed,
-    ranges_after, split_allowed,
+    self, Split, end_to_propose, has_agreed, new_end_allowed, ranges_after, split_allowed,
 };
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::{ApiError, errors};

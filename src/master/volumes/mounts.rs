@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A client asks for its volume every five minutes.
-pub const NAME_KEPT_FOR: Duration = Duration::from_secs(360);
+pub const NAME_KEPT_FOR: Duration = Duration::from_mins(6);
 
 /// When a mount last asked for each deleted volume, or when this leader first wanted to remove it.
 #[derive(Default)]

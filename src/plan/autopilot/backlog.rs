@@ -4,13 +4,14 @@
 
 use super::layout::{Layout, Node};
 use super::part::{FIRST, Part, keys_from};
-use super::status::{Obstacle, Progress};
+use super::status::Progress;
 use super::{HOUR_SECS, IDLE_INTERVAL};
 use crate::cluster::changed::changes;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::model::{Cause, Duty, PartitionKey, PartitionKind, Volume};
 use crate::placement::racks::RackLevel;
 use crate::state::State;
+use crate::waits::Obstacle;
 use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
 use std::cmp::Reverse;

@@ -11,30 +11,6 @@ use std::time::Duration;
 /// A new leader watches the nodes for this long after it has asked all of them.
 const NEW_LEADER_WAITS: Duration = Duration::from_secs(60);
 
-/// A brake's cause, and how it lifts.
-pub fn explain(brake: Brake) -> &'static str {
-    match brake {
-        Brake::Hold => {
-            "an operator has put the autopilot on hold; to end that: cfs-master ctl autopilot hold --end"
-        }
-        Brake::Restore => "the restored metadata may be incomplete; see: cfs-master ctl adopt",
-        Brake::NewLeader => "a new master leader watches the nodes for a minute first",
-        Brake::Maintenance => "maintenance or a planned restart is in progress",
-        Brake::CommonCause => {
-            "several nodes have failed together, or the master leader is cut off from them"
-        }
-        Brake::SecondOpinion => {
-            "a node sends no heartbeats, but accepts connections from a master, still leads raft groups, or retries a refused registration"
-        }
-        Brake::Fuse => "the limit of nodes that are given up in 24 hours has been reached",
-        Brake::HealFirst => "a node is unreachable or being healed, or was recently",
-        Brake::Window => "it is outside its time window",
-        Brake::Budget => {
-            "its budget for 24 hours is spent; to raise it: cfs-master ctl autopilot set --balance-gib N"
-        }
-    }
-}
-
 pub(super) fn is_new_leader(cluster: &Cluster<'_>) -> bool {
     cluster.reports.age(cluster.now) < cluster.reports.last_asked() + NEW_LEADER_WAITS
         || cluster.reports.presumes(cluster.now)
@@ -48,7 +24,7 @@ pub(super) struct Conditions {
     pub is_healing: bool,
 }
 
-fn first<const N: usize>(brakes: [(bool, Brake); N]) -> Option<Brake> {
+pub(crate) fn first<const N: usize>(brakes: [(bool, Brake); N]) -> Option<Brake> {
     brakes.into_iter().find_map(|(holds, brake)| holds.then_some(brake))
 }
 

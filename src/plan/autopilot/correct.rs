@@ -5,17 +5,17 @@ use super::outages::{OF_ALL, TOGETHER_MIN};
 use super::part::{Part, Replica};
 use super::planner::{Place, Planner};
 use super::search::Choice;
-use super::status::Obstacle;
-use crate::autopilot::last_sizes;
 use crate::cluster::Cluster;
 use crate::cluster::capability::may_copy_among;
+use crate::cluster::partition::may_be_loading;
 use crate::integrity::copies::{may_hold_only_version, renewal_secs};
+use crate::integrity::last_sizes;
 use crate::model::{Actor, Cause, Duty, PartitionKey, PartitionKind, Task};
 use crate::moves::gate::is_kept;
 use crate::moves::meta::allowed::is_time;
 use crate::mutants::mutant;
 use crate::placement::Fit;
-use crate::volumes::partition::may_be_loading;
+use crate::waits::Obstacle;
 use std::time::Duration;
 
 /// Comparing so many node sets costs as much as examining a partition.

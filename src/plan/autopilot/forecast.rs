@@ -1,8 +1,8 @@
 //! What `heal` will do about the replicas that are lost now: how long it takes, and what it cannot rebuild.
 //! Also when drains end. The rehearsal engine computes both.
 
-use crate::autopilot::Obstacle;
 use crate::model::PartitionKey;
+use crate::waits::Obstacle;
 use std::collections::BTreeMap;
 use std::ops::Range;
 

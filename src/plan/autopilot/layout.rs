@@ -2,17 +2,16 @@
 
 use super::history::History;
 use crate::cluster::maintenance::is_in_maintenance;
-use crate::cluster::{Cluster, broken};
+use crate::cluster::usable::data_node_offline;
+use crate::cluster::{Cluster, broken, meta_drains};
 use crate::ids::NodeSetId;
 use crate::model::{Autopilot, DataNode, Duty, MetaNode, Overdue, PartitionKind, PartitionStatus};
-use crate::moves::drain;
-use crate::moves::meta::size::MetaSizes;
 use crate::placement::ZoneMap;
 use crate::placement::eligibility::{
-    Chooser, Force, NewReplica, OF_NODES, Site, UNSTEADY, of_disk,
+    Chooser, Force, NewReplica, OF_NODES, Site, UNSTEADY, of_disk, partitions_and_limit,
 };
+use crate::placement::meta_size::MetaSizes;
 use crate::placement::racks::Rack;
-use crate::placement::usable::{data_node_offline, partitions_and_limit};
 use crate::wire::report::DiskStat;
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -176,9 +175,11 @@ impl<'a> Layout<'a> {
         let (cluster, any) =
             (&self.cluster, NewReplica { chooser: Chooser::Drain, ..NewReplica::default() });
         for node in self.nodes.iter_mut().filter(|it| it.takes_replicas(cluster)) {
-            node.vacancies = vacancies(cluster, node);
-            node.is_unsteady |=
-                OF_NODES.iter().any(|rule| any.on(cluster, node).force_of(rule) > Force::Waived);
+            // As in v3.5.3, a node that is exactly at its limit takes one more.
+            let free = vacancies(cluster, node);
+            node.vacancies = free.max(1);
+            node.is_unsteady |= free == 0
+                || OF_NODES.iter().any(|rule| any.on(cluster, node).force_of(rule) > Force::Waived);
             if node.disks.iter().all(|disk| !disk.is_open) {
                 node.disks.iter_mut().for_each(|disk| disk.is_open = disk.is_doubtful);
                 node.is_unsteady = true;
@@ -244,7 +245,7 @@ fn meta_node<'a>(cluster: &Cluster<'a>, record: &'a MetaNode) -> Node<'a> {
     Node {
         is_withdrawn: record.rd_only
             || report.to_be_offline
-            || drain::meta::is_active(cluster.state, &record.addr),
+            || meta_drains::is_active(cluster.state, &record.addr),
         ..Node::new(Site::meta(cluster, record), Load::new(report.total, report.used))
     }
 }

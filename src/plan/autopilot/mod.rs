@@ -15,10 +15,10 @@
 
 mod backlog;
 mod brakes;
+pub mod capacity;
 mod correct;
 pub mod forecast;
 mod history;
-pub(crate) mod last_sizes;
 mod layout;
 mod leaders;
 mod level;
@@ -34,18 +34,20 @@ mod targets;
 mod tests;
 mod what_if_lost;
 
-pub use brakes::explain;
 pub use outages::meets_fuse;
 pub use planner::repair_room;
 pub use preview::{Preview, WhatIf};
-pub use status::{Obstacle, Progress, Proposal, Spread, Status};
+pub use status::{Progress, Proposal, Spread, Status};
 pub use targets::{Refusal, Targets};
 pub(crate) use what_if_lost::stranded;
 
 use crate::cluster::Cluster;
+use crate::cluster::records::record_of;
+use crate::integrity::last_sizes;
 use crate::model::{Autopilot, Cause, Duty, DutyMode, PartitionKey};
 use crate::mutants::mutant;
 use crate::state::State;
+use crate::waits::Obstacle;
 use backlog::Backlog;
 use brakes::Conditions;
 use cfs_master_base::marks::Branch;
@@ -102,11 +104,6 @@ pub struct Pilot {
     history: History,
     leaders: Leaders,
     status: Arc<Status>,
-}
-
-/// The record, or its defaults.
-pub fn record_of(state: &State) -> Arc<Autopilot> {
-    state.autopilot.clone().unwrap_or_default()
 }
 
 impl Pilot {

@@ -1,27 +1,24 @@
 //! A data or meta partition as the autopilot sees it, and what it needs.
 
 use super::layout::{Layout, Node};
+use crate::cluster::partition::{Partition, is_lost, is_stuck, life_of};
+use crate::cluster::records::may_be_removed;
 use crate::cluster::replica_life::Life;
 use crate::ids::PartitionId;
 use crate::integrity::copies::is_condemned;
-use crate::model::Pool;
 use crate::model::{
-    Cause, DecommissionStatus, Duty, Freeze, PartitionKey, PartitionKind, Phase, RestoreReplica,
-    Volume,
+    Cause, DecommissionStatus, Duty, Freeze, InternedList, Members, PartitionKey, PartitionKind,
+    Phase, Pool, RestoreReplica, Volume,
 };
-use crate::model::{InternedList, Members};
 use crate::moves::disks::has_failed;
 use crate::moves::precedence::{Rank, yields};
-use crate::moves::room::size_of;
 use crate::mutants::mutant;
-use crate::placement::eligibility::Site;
-use crate::placement::eligibility::{Chooser, NewReplica};
+use crate::placement::eligibility::{Chooser, NewReplica, Site};
 use crate::placement::racks::RackLevel;
+use crate::placement::room::size_of;
 use crate::placement::{Fit, Policy, shared_machines};
 use crate::quorum::Quorum;
 use crate::state::State;
-use crate::volumes::partition::{Partition, is_lost, is_stuck, life_of};
-use crate::volumes::volume::may_be_removed;
 use crate::wire::peer::Peer;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

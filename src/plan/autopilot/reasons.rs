@@ -1,8 +1,8 @@
 //! What duties, unreachable nodes and partitions wait for.
 
-use super::{Obstacle, Pilot, Status};
+use super::{Pilot, Status};
 use crate::model::{Autopilot, Cause, Duty, DutyMode, PartitionKey};
-use crate::moves::waits::Reason;
+use crate::waits::{Obstacle, Reason};
 
 impl Status {
     /// Why a duty starts nothing; `None` if it does.

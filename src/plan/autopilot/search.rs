@@ -5,11 +5,11 @@
 use super::layout::Load;
 use super::part::{Part, Replica};
 use super::planner::{Place, Planner, fill_limit};
-use super::status::Obstacle;
 use crate::model::Duty;
 use crate::mutants::mutant;
 use crate::placement::eligibility::{Chooser, NewReplica, OF_REPLICAS};
 use crate::placement::{Fit, shared_machines};
+use crate::waits::Obstacle;
 
 /// A replica that leaves, if any, and the nodes of one node set and rack for the new one.
 pub(super) struct Choice<'s> {

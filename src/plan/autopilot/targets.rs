@@ -8,9 +8,9 @@ use super::history::History;
 use super::layout::{Layout, Load};
 use super::part::{Part, Replica};
 use super::planner::{Place, Planner, fill_limit};
-use super::record_of;
 use super::search::Choice;
 use crate::cluster::Cluster;
+use crate::cluster::records::record_of;
 use crate::model::{Autopilot, Duty, FailedAttempt, PartitionKey, PartitionKind};
 use crate::mutants::mutant;
 use crate::placement::eligibility::{Force, NewReplica, OF_REPLICAS, ZONE_CLOSED};
@@ -197,7 +197,9 @@ impl Planner<'_> {
         let is_strong = RackLevel::of(cluster.state) == RackLevel::Strong;
         let outside_domains = excluded_zones(cluster);
         let may_enter = |zone: &str| {
-            !cluster.rules.fault_domain || replica.set.is_some() || outside_domains.contains(&zone)
+            !cluster.rules.fault_domain
+                || replica.set.is_some()
+                || (outside_domains.contains(&zone) && !cluster.reports.zone_unavailable(zone))
         };
         let mut ranked = Vec::new();
         for choice in self.choices(part, from, replica) {

@@ -2,9 +2,9 @@
 
 use super::layout::Layout;
 use super::planner::Planner;
-use super::record_of;
 use super::targets::NO_HISTORY;
 use crate::cluster::Cluster;
+use crate::cluster::records::record_of;
 use crate::model::{Autopilot, Duty, PartitionKey, PartitionKind};
 use crate::placement::eligibility::Site;
 use crate::state::State;

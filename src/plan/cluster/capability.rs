@@ -4,9 +4,9 @@
 //! leader has not heard is not known to lack anything: work asks again at each step.
 
 use crate::cluster::Cluster;
+use crate::cluster::partition::Partition;
 use crate::cluster::reports::Reports;
 use crate::model::{MetaPartition, PartitionKind};
-use crate::volumes::partition::Partition;
 use crate::wire::release::Release;
 use crate::wire::reply::ApiError;
 
@@ -40,7 +40,7 @@ pub const DISK_STATS: Capability = since(Release::V3_5_1, "reporting disks");
 const META_MEMBERS: Capability = since(Release::V3_5_2, "checking raft members");
 /// A data node reports its lost disks.
 pub const LOST_DISKS: Capability = since(Release::V3_5_2, "finding lost disks");
-/// A data replica refuses appends and deletions on request, and reports that. Otherwise a [`crate::moves::fence`]
+/// A data replica refuses appends and deletions on request, and reports that. Otherwise a [`crate::volumes::fence`]
 /// stops them, but not those to an open file. So the only replica cannot leave: it may have just got one.
 pub const REPAIRING_FLAG: Capability =
     since(Release::V3_5_2, "moving the only replica of a data partition");

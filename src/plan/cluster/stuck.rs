@@ -246,10 +246,10 @@ pub fn is_moving(state: &State, key: PartitionKey) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::partition::{Partition, life};
     use crate::cluster::replica_life::Life;
     use crate::model::{DataPartition, PartitionStatus};
     use crate::volumes::data_partition::assess;
-    use crate::volumes::partition::{Partition, life};
     use crate::volumes::volume::Facts;
     use crate::world::World;
 

@@ -5,14 +5,14 @@
 //! backups deleted. That request covers a whole disk, so it waits for the last backup there.
 
 use crate::cluster::Cluster;
+use crate::cluster::partition::live_hosts;
 use crate::integrity::copies::is_complete;
 use crate::model::{
     Backup, Backups, DataPartition, Leftover, Move, PartitionKind, Phase, Retention,
 };
-use crate::moves::settling::ON_SLOW_DISK_AFTER;
 use crate::mutants::mutant;
 use crate::state::State;
-use crate::volumes::partition::live_hosts;
+use crate::waits::ON_SLOW_DISK_AFTER;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

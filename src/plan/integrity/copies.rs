@@ -1,20 +1,16 @@
 //! Which replicas count as complete copies, and when a data partition must refuse appends.
 
 use crate::cluster::Cluster;
+use crate::cluster::partition::life;
 use crate::cluster::replica_life::Life;
 use crate::cluster::reports::Reports;
 use crate::ids::PartitionId;
 use crate::model::{
-    DataPartition, Displaced, Ending, Finding, FindingKind, InternedList, Move, PartitionKey,
-    PartitionKind, PastMove, Phase, Task,
+    DataPartition, Ending, Finding, FindingKind, Move, PartitionKey, PartitionKind, PastMove,
+    Phase, Task,
 };
-use crate::moves::fence;
-use crate::moves::gate::has_heir;
-use crate::moves::movable::left_at;
 use crate::mutants::mutant;
 use crate::state::State;
-use crate::volumes::partition::life;
-use crate::volumes::writes::new_for_secs;
 use std::time::Duration;
 
 /// Every client and meta node has fetched the hosts of a partition again by then, seconds.
@@ -173,28 +169,6 @@ pub fn hides_replica(state: &State, dp: &DataPartition) -> bool {
         && dp.hosts.iter().any(|it| is_hidden(state, dp, it))
 }
 
-/// The same by what is up now, with the fence if there is one.
-pub fn hosts_in_view(cluster: &Cluster<'_>, dp: &DataPartition) -> InternedList<String> {
-    let hosts = hosts_without(cluster.state, dp, |host| is_withheld(cluster, dp, host));
-    match fence::is_fenced(cluster.state, dp) && !hosts.is_empty() {
-        true => fence::around(&hosts.to_vec()),
-        false => hosts,
-    }
-}
-
-fn hosts_without(
-    state: &State,
-    dp: &DataPartition,
-    is_hidden: impl Fn(&str) -> bool,
-) -> InternedList<String> {
-    let mut hosts = dp.hosts.clone();
-    let new = unverified(state, (PartitionKind::Data, dp.partition_id));
-    if new.is_some() || hides_replica(state, dp) {
-        hosts.retain(|host| Some(host.as_str()) != new && !is_hidden(host));
-    }
-    hosts
-}
-
 /// A move adds a replica. Appends and deletions go to the hosts that their sender knows, past raft,
 /// so they would miss it.
 pub fn gains_replica(state: &State, id: PartitionId) -> bool {
@@ -232,36 +206,6 @@ pub fn gained_replica_at(state: &State, id: PartitionId) -> Option<i64> {
     (!mutant!("appends resume before clients know the new replica")).then_some(ended)
 }
 
-/// How much longer clients may list the move's target as a host. One that reads from a partition which its view
-/// lacks asks for all hosts, as data nodes do.
-pub fn known_for_secs(cluster: &Cluster<'_>, mv: &Move) -> u64 {
-    let dp = cluster.state.data_partitions.get(&mv.partition);
-    let is_asked_for = |_: &_| !mutant!("all clients have a new partition in their view");
-    let as_new = dp.filter(is_asked_for).map_or(0, |it| new_for_secs(cluster, it));
-    as_new.max(known_as_earlier_host_secs(cluster, mv))
-}
-
-fn known_as_earlier_host_secs(cluster: &Cluster<'_>, mv: &Move) -> u64 {
-    let (renewal, wall_secs) = (renewal_secs(cluster.reports, cluster.now), cluster.wall_secs);
-    let was_host = |past: &&PastMove| {
-        let (last, to) = (&past.last, &mv.to.addr);
-        past.partition == mv.partition && last.from == *to
-    };
-    let left = ended_within(cluster.state, renewal, wall_secs).filter(was_host).map(|it| it.ended);
-    // The old replica of an adopted move may have left before its first step.
-    let left_by = |mv: &Move| left_at(mv).unwrap_or(mv.asked);
-    // A restart without priming must not wait again, but it can be the first attempt on that node.
-    let own = if mv.transfer.skips_priming { left_by(mv) } else { mv.since };
-    let displaced = Displaced::chain(mv).filter(|it| it.mv.from == mv.to.addr);
-    let left = left
-        .chain((mv.from == mv.to.addr).then_some(own))
-        .chain(displaced.map(|it| left_by(&it.mv)))
-        .max();
-    let passed = left.map_or(u64::MAX, |at| at.abs_diff(wall_secs));
-    renewal.unsigned_abs().saturating_sub(passed)
-        * u64::from(!mutant!("a replica returns to its node at once"))
-}
-
 /// Moves of data replicas that ended at most so many seconds ago.
 pub fn ended_within(state: &State, secs: i64, wall_secs: i64) -> impl Iterator<Item = &PastMove> {
     let is_recent = move |past: &&PastMove| {
@@ -270,48 +214,21 @@ pub fn ended_within(state: &State, secs: i64, wall_secs: i64) -> impl Iterator<I
     state.past_moves.values().map(|past| &**past).filter(is_recent)
 }
 
+/// The replacement was added before the old replica leaves.
+pub(crate) fn is_relieved(mv: &Move) -> bool {
+    mv.task == Task::Relay && !mv.to.addr.is_empty()
+}
+
+/// A new replica has taken over every version that the old one had.
+pub fn has_heir(mv: &Move) -> bool {
+    is_relieved(mv) && !mv.proof.absent.contains(&mv.from)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Evidence, Leftover, StepTaken};
+    use crate::model::{Evidence, Leftover};
     use crate::world::World;
-
-    #[test]
-    fn a_restarted_move_waits_before_it_fills_its_old_node() {
-        let world = World::new();
-        let mut mv = Move { from: "old".into(), since: world.wall(), ..Move::default() };
-        (mv.to.addr, mv.transfer.skips_priming) = (mv.from.clone(), true);
-        for (secs_ago, is_known) in [(5, true), (600, false)] {
-            let (step, at) = ("old has left".to_owned(), world.wall() - secs_ago);
-            mv.steps = vec![StepTaken { step, at, error: String::new() }];
-            assert_eq!(known_for_secs(&world.view(), &mv) > 0, is_known, "{secs_ago} s");
-        }
-    }
-
-    #[test]
-    fn a_move_waits_before_it_fills_the_node_that_a_displaced_one_has_left() {
-        let (world, mut mv) = (World::new(), Move::default());
-        mv.to.addr = "old".into();
-        for (secs_ago, is_known) in [(5, true), (600, false)] {
-            let (step, at) = ("old has left".to_owned(), world.wall() - secs_ago);
-            let steps = vec![StepTaken { step, at, error: String::new() }];
-            let queued = Move { number: 1, from: "old".into(), steps, ..Move::default() };
-            mv.displaced = Some(Box::new(Displaced { mv: queued, ..Displaced::default() }));
-            assert_eq!(known_for_secs(&world.view(), &mv) > 0, is_known, "{secs_ago} s");
-        }
-    }
-
-    #[test]
-    fn a_displaced_move_that_was_adopted_counts_from_its_adoption() {
-        let (world, mut mv) = (World::new(), Move::default());
-        mv.to.addr = "old".into();
-        for (secs_ago, is_known) in [(5, true), (600, false)] {
-            let asked = world.wall() - secs_ago;
-            let adopted = Move { number: 1, from: "old".into(), asked, ..Move::default() };
-            mv.displaced = Some(Box::new(Displaced { mv: adopted, ..Displaced::default() }));
-            assert_eq!(known_for_secs(&world.view(), &mv) > 0, is_known, "{secs_ago} s");
-        }
-    }
 
     #[test]
     fn a_source_that_a_later_move_has_targeted_no_longer_refuses_old_senders() {

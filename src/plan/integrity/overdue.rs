@@ -5,13 +5,11 @@
 //! writes permanently. No report tells a power loss from any other restart. Nodes that go down together
 //! can lose the same overwrites, and then agree on stale bytes.
 
+use crate::cluster::partition::Partition;
 use crate::ids::PartitionId;
-use crate::model::DataPartition;
-use crate::model::own::overdue::Restart;
-use crate::model::own::overdue::{Cause, Due};
-use crate::model::{Ending, Overdue, PartitionKind, PastMove};
+use crate::model::own::overdue::{Cause, Due, Restart};
+use crate::model::{DataPartition, Ending, Overdue, PartitionKind, PastMove};
 use crate::state::State;
-use crate::volumes::partition::Partition;
 use std::collections::BTreeSet;
 
 /// A write is on disk after this time, and a failure is noticed.

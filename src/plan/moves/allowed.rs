@@ -1,27 +1,27 @@
 //! Whether a data partition may lose or gain a replica.
 
-use super::BACK_WITHIN;
 use crate::cluster::Cluster;
 use crate::cluster::broken::is_broken;
 use crate::cluster::capability::may_copy;
 use crate::cluster::liveness::Liveness;
+pub use crate::cluster::partition::has_unheard_hosts;
+use crate::cluster::partition::{
+    Partition, counts_since, leader, life, live_hosts, members, spread,
+};
 use crate::cluster::replica_life::Life;
 use crate::ids::PartitionId;
 use crate::integrity::copies::is_complete;
-use crate::model::Members;
 use crate::model::{
-    DataPartition, Displaced, Move, PartitionKey, PartitionKind, PartitionStatus, PastMove, Phase,
+    DataPartition, Displaced, Members, Move, PartitionKey, PartitionKind, PartitionStatus,
+    PastMove, Phase,
 };
-use crate::moves::fence;
 use crate::mutants::mutant;
 use crate::placement::eligibility::{
     Chooser, LEFTOVER, MIXED_RELEASES, NewReplica, POOL, RELEASE, Site,
 };
 use crate::quorum::Quorum;
 use crate::state::State;
-use crate::volumes::data_partition::{leader, life, live_hosts};
-pub use crate::volumes::partition::has_unheard_hosts;
-use crate::volumes::partition::{Partition, counts_since, members, spread};
+use crate::waits::BACK_WITHIN;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, errors, no_node};
 use std::time::Duration;
@@ -73,7 +73,7 @@ pub(crate) fn leaves_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move)
     life(cluster, dp, &mv.from) == Life::Dead
         || (mv.raft_force
             && (leader(cluster, dp).is_none() || keeps_majority(cluster, dp) == Some(false)))
-        || fence::must_leave_first(cluster, dp, mv)
+        || must_leave_first(cluster, dp, mv)
         || mutant!("the old replica leaves first")
 }
 
@@ -459,6 +459,16 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
         .on(cluster, &node)
         .require(&[&LEFTOVER, &RELEASE, &MIXED_RELEASES])
         .map_err(|why| ApiError::internal(format!("action[addDataReplica] [{id}] {why}")))
+}
+
+/// The old replica has to leave before its replacement is added, because only that closes the open file. Two
+/// healthy replicas stay. No duty is urgent enough for that.
+pub fn must_leave_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
+    mv.fence.is_bypassed
+        && mv.duty.is_none()
+        && !dp.has_special_replica_num()
+        && dp.hosts.len() >= usize::from(dp.replica_num)
+        && dp.hosts.iter().all(|host| is_healthy(cluster, dp, host))
 }
 
 #[cfg(test)]

@@ -8,24 +8,25 @@ mod leaving;
 mod records;
 
 use super::gate::{self, Basis, Refusal};
-use super::movable::{Effect, Movable, MoveOf, Stamp, is_relieved};
+use super::movable::{Effect, Movable, MoveOf, Stamp};
 use super::precedence::is_automatic;
 use super::{
-    Action, AfterAnswer, Answer, Ask, BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN,
-    ELECTION_INTERVAL, ELECTIONS_MAX, JOIN_TRIES, LATE_MAX, MoveChange, PATIENCE_SECS,
-    RETRY_AFTER_SECS, Reached, allowed, attempts, finish, wait, wait_to_remove, wait_until,
+    Action, AfterAnswer, Answer, Ask, ELECTED_WITHIN, ELECTION_INTERVAL, ELECTIONS_MAX, JOIN_TRIES,
+    LATE_MAX, MoveChange, PATIENCE_SECS, RETRY_AFTER_SECS, Reached, allowed, attempts, finish,
+    wait, wait_to_remove, wait_until,
 };
 use crate::cluster::capability::may_copy;
+use crate::cluster::partition::{is_stuck, life, may_be_loading};
+use crate::cluster::records::may_be_removed;
 use crate::cluster::replica_life::Life;
-use crate::integrity::copies::{is_complete, may_hold_only_version, may_lead, renewal_secs};
+use crate::integrity::copies::{
+    is_complete, is_relieved, may_hold_only_version, may_lead, renewal_secs,
+};
 use crate::model::{Cause, DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
-use crate::moves::fence;
-use crate::moves::waits::Reason;
+use crate::moves::allowed::must_leave_first;
 use crate::mutants::mutant;
-use crate::volumes::partition::{is_stuck, life, may_be_loading};
-use crate::volumes::volume::may_be_removed;
-use crate::wire::reply::ApiError;
-use crate::wire::reply::Lack;
+use crate::waits::{BACK_WITHIN, BEGIN_AFTER_SECS, Reason};
+use crate::wire::reply::{ApiError, Lack};
 use std::time::Duration;
 
 type View<'a> = MoveOf<'a, DataPartition>;
@@ -152,7 +153,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
         && life(cluster, dp, &mv.from) == Life::Dead;
     let between = if from_is_gone || has_died {
         attempts::pause_while_lacking(mv)
-    } else if mv.lack == Some(Lack::PauseOfAppends) && fence::must_leave_first(cluster, dp, mv) {
+    } else if mv.lack == Some(Lack::PauseOfAppends) && must_leave_first(cluster, dp, mv) {
         BEGIN_AFTER_SECS
     } else {
         RETRY_AFTER_SECS

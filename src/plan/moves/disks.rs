@@ -2,8 +2,8 @@
 //!
 //! Invariant: progress is counted from the partitions' records, never kept.
 
-use super::precedence::is_stalled;
 use crate::cluster::liveness::Liveness;
+use crate::cluster::records::is_stalled;
 use crate::cluster::reports::Reports;
 use crate::ids::PartitionId;
 use crate::model::{
@@ -18,7 +18,7 @@ use std::time::Duration;
 
 /// An emptied data node that is silent for this long is removed, although it has not confirmed the
 /// deletion of its replicas. No request to it is still under way then.
-pub const NODE_GIVEN_UP_AFTER: Duration = Duration::from_secs(600);
+pub const NODE_GIVEN_UP_AFTER: Duration = Duration::from_mins(10);
 
 /// Address of a data node, and path of one of its disks.
 pub type DiskKey = (String, String);

@@ -2,28 +2,19 @@
 //! another release has begun continues. The autopilot's planner ([`Targets`]) chooses each target, and when the copy starts.
 //!
 //! A data node is drained disk by disk, and a disk queues a move for each partition. Progress is counted from the
-//! partitions' records (`disks.rs`). The leader polls [`node::next`], [`disk::next`] and [`meta::round`], and commits
+//! partitions' records (`disks.rs`). The leader polls [`node::next`], [`disk::next`] and [`round`], and commits
 //! the transactions that the other functions build.
 
 pub mod broken;
 pub mod disk;
-pub mod meta;
 pub mod node;
 #[cfg(test)]
 mod tests;
 
-use super::precedence::Rank;
-use crate::autopilot::{Refusal, Targets};
-use crate::cluster::Cluster;
+use crate::cluster::records::{has_gaps, may_be_removed, stopped_moves};
 use crate::go::List;
-use crate::limits;
-use crate::model::InPool;
-use crate::model::{
-    DataNode, DataPartition, DecommissionStatus, Ending, MediaType, Move, PartitionKind, PastMove,
-};
-use crate::placement::eligibility::{Chooser, NewReplica};
+use crate::model::{DataNode, DataPartition, DecommissionStatus, InPool, MediaType, PartitionKind};
 use crate::state::State;
-use crate::volumes::volume::may_be_removed;
 use crate::wire::reply::{ApiError, errors, no_node};
 use std::sync::Arc;
 
@@ -83,38 +74,6 @@ impl From<DrainError> for ApiError {
     }
 }
 
-/// The number that ties partitions to one drain of a disk: its start in Unix seconds. The records
-/// call it `DecommissionTerm`; it is not a raft term.
-pub fn generation(wall_secs: i64) -> u64 {
-    wall_secs.max(0).unsigned_abs()
-}
-
-/// This queued move serves a drain, and no request has said where it goes.
-pub fn plans(state: &State, dp: &DataPartition, mv: &Move) -> bool {
-    let mut drains = state.decommission_disks_of(&mv.from);
-    !mv.to_given
-        && mv.to_set.0 == 0
-        && drains.any(|it| {
-            dp.decommission_src_disk_path == it.disk_path
-                && dp.decommission_term == it.decommission_term
-                && Rank::of_move(mv) == Rank::Operator
-        })
-}
-
-/// The node that takes the replica of such a move.
-///
-/// # Errors
-/// None can, or not now.
-pub fn data_target(
-    cluster: &Cluster<'_>,
-    targets: &mut Targets<'_>,
-    dp: &DataPartition,
-    mv: &Move,
-) -> Result<String, Refusal> {
-    let replica = NewReplica::data(cluster, Chooser::Drain, dp, &mv.from);
-    targets.for_drain((PartitionKind::Data, dp.partition_id), replica, &mv.attempts)
-}
-
 /// Checks the target of a drain. An empty `to` means any node.
 fn check_target(
     state: &State,
@@ -156,26 +115,6 @@ fn are_late<'a>(
     };
     let mut needed = rest.filter(|dp| is_needed(state, dp)).peekable();
     !has_gaps(state, began) && needed.peek().is_some() && !needed.any(|dp| was_tried(dp))
-}
-
-/// The moves off a node that have failed or were cancelled since a drain began.
-fn stopped_moves<'a>(
-    state: &'a State,
-    (kind, addr): (PartitionKind, &'a str),
-    began: u64,
-) -> impl Iterator<Item = &'a Arc<PastMove>> {
-    state.past_moves.values().filter(move |it| {
-        it.kind == kind
-            && it.last.from == addr
-            && it.ending != Ending::Done
-            && generation(it.ended) >= began
-    })
-}
-
-/// A full history may have lost a move that an operator has cancelled since.
-fn has_gaps(state: &State, began: u64) -> bool {
-    state.past_moves.len() >= limits::moves_remembered()
-        && state.past_moves.values().all(|it| generation(it.ended) >= began)
 }
 
 /// The drain is queued or running.

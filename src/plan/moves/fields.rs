@@ -3,8 +3,9 @@
 //! Views, nodes and Go masters read them. A move never does. A failed decommission
 //! has no move: its fields stay, and drains count it by them.
 
-use super::movable::{Stamp, is_relieved};
+use super::movable::Stamp;
 use super::{MoveChange, ROLLBACKS_MAX};
+use crate::integrity::copies::is_relieved;
 use crate::model::{
     Actor, DataPartition, DecommissionDisk, DecommissionStatus as Status, DecommissionStatusRecord,
     DecommissionType, Ending, Move, Phase, RestoreReplica, Task,

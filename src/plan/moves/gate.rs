@@ -14,18 +14,20 @@ pub use whole::{permit_cleaning, permit_deletion};
 
 use super::Ask;
 use super::allowed::{healthy_replica_is_left, is_healthy, is_outside_group};
-use super::movable::{has_old_replica, is_relieved};
+use super::movable::has_old_replica;
 use super::precedence::is_automatic;
-use crate::autopilot::{last_sizes, record_of};
 use crate::cluster::Cluster;
+use crate::cluster::partition::{Partition, leader, life};
+use crate::cluster::records::record_of;
 use crate::cluster::replica_life::Life;
-use crate::integrity::copies::{holds_only_right_version, may_hold_only_version};
+use crate::integrity::copies::{
+    has_heir, holds_only_right_version, is_relieved, may_hold_only_version,
+};
 use crate::integrity::origins::{Origins, is_pair_with_copy, was_single};
-use crate::integrity::{backups, overdue};
+use crate::integrity::{backups, last_sizes, overdue};
 use crate::model::{Actor, Autopilot, DataPartition, Duty, Leftover, Move, Phase, Retention, Task};
 use crate::mutants::mutant;
 use crate::state::State;
-use crate::volumes::partition::{Partition, leader, life};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 
@@ -144,11 +146,6 @@ fn has_sole_heir(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
 
 fn is_forced(mv: &Move) -> bool {
     mv.is_forced || (mv.raft_force && !is_automatic(mv))
-}
-
-/// A new replica has taken over every version that the old one had.
-pub fn has_heir(mv: &Move) -> bool {
-    is_relieved(mv) && !mv.proof.absent.contains(&mv.from)
 }
 
 fn only_version(why: String) -> Refusal {

@@ -8,7 +8,7 @@ use super::LATE_MAX;
 use super::allowed::REPORTED_WITHIN_SECS;
 use crate::ids::Term;
 use crate::model::{Leftover, Move, PartitionKind, Phase};
-use crate::moves::waits::Reason;
+use crate::waits::Reason;
 use std::time::Duration;
 
 /// Pause after a failed request.

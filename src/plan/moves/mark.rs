@@ -4,16 +4,14 @@ use super::fields;
 use super::movable::Stamp;
 use crate::cluster::Cluster;
 use crate::cluster::capability::{MOVES, may_copy};
+use crate::cluster::partition::{Partition, lost_its_leader};
 use crate::cluster::reports::Reports;
 use crate::ids::NodeSetId;
-use crate::model::InPool;
 use crate::model::{
-    Actor, DataPartition, DecommissionStatus, DecommissionType, Move, Origin, PartitionKind, Phase,
-    StepTaken, Task,
+    Actor, DataPartition, DecommissionStatus, DecommissionType, InPool, Move, Origin,
+    PartitionKind, Phase, StepTaken, Task,
 };
 use crate::placement::zone_media;
-use crate::volumes::data_partition::lost_its_leader;
-use crate::volumes::partition::Partition;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, no_node};
 

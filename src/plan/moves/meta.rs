@@ -9,25 +9,23 @@
 //! * The partition's record shows nothing of the move but that the partition recovers.
 
 pub mod allowed;
-pub mod size;
-pub mod target;
 #[cfg(test)]
 mod tests;
 
 use super::gate::{Basis, Refusal, permit_meta, permit_meta_by_force};
-use super::movable::{Effect, Movable, MoveOf, Stamp, is_relieved, leftover};
+use super::movable::{Effect, Movable, MoveOf, Stamp, leftover};
 use super::{
-    Action, AfterAnswer, Answer, Ask, BACK_WITHIN, JOIN_TRIES, LATE_MAX, MoveChange,
-    RETRY_LACKING_AFTER, Reached, advance, attempts, finish, source, wait, wait_to_remove,
-    wait_until,
+    Action, AfterAnswer, Answer, Ask, JOIN_TRIES, LATE_MAX, MoveChange, RETRY_LACKING_AFTER,
+    Reached, advance, attempts, finish, source, wait, wait_to_remove, wait_until,
 };
 use crate::cluster::capability::may_copy;
+use crate::cluster::partition::{Partition, life, runs_raft};
+use crate::cluster::records::may_be_removed;
 use crate::cluster::replica_life::Life;
+use crate::integrity::copies::is_relieved;
 use crate::model::own::move_details::Proof;
 use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
-use crate::moves::waits::Reason;
-use crate::volumes::partition::{Partition, life, runs_raft};
-use crate::volumes::volume::may_be_removed;
+use crate::waits::{BACK_WITHIN, Reason};
 use crate::wire::reply::Lack;
 
 use crate::wire::reply::{ApiError, errors};

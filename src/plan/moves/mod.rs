@@ -19,24 +19,21 @@ pub mod attempts;
 pub mod data;
 pub mod disks;
 pub mod drain;
-pub mod fence;
 pub mod fields;
 pub mod gate;
+pub mod known_targets;
 pub mod leftover;
 pub mod mark;
 pub mod meta;
 pub mod movable;
 pub mod precedence;
-pub mod queue;
 pub mod replica_meta;
 pub mod reservations;
-pub mod room;
 pub mod settling;
 #[cfg(test)]
 mod stage;
 #[cfg(test)]
 mod tests;
-pub mod waits;
 
 use crate::cluster::Cluster;
 use crate::ids::Term;
@@ -44,7 +41,7 @@ use crate::model::{
     Baseline, DataPartition, Ending, Evidence, InternedList, MetaPartition, Move, PartitionKind,
     Phase,
 };
-use crate::moves::waits::Reason;
+use crate::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use bytes::Bytes;
@@ -343,9 +340,6 @@ pub const LEGAL: &[(Phase, Phase)] = &[
 
 /// Pause after a failed request.
 pub const ASK_AGAIN_AFTER: Duration = Duration::from_secs(3);
-/// A marked decommission begins no sooner, as in v3.5.3: one that is requested meanwhile may have a
-/// higher weight.
-pub const BEGIN_AFTER_SECS: i64 = 5;
 /// If a replica may not leave yet, the attempt fails only after this. A node that restarts is back
 /// by then, and the next attempt is minutes away.
 pub const PATIENCE_SECS: i64 = 60;
@@ -362,16 +356,13 @@ pub const JOIN_TRIES: u32 = 5;
 pub const FAILURES_MAX: i64 = 5;
 /// The same for a replica that is only added, and for a meta move. v3.5.3 has this limit for rollbacks.
 pub const ROLLBACKS_MAX: u32 = 3;
-/// A node that restarts is back by then. Only after that does its replica leave before the new one
-/// is verified.
-pub(crate) const BACK_WITHIN: Duration = Duration::from_secs(60);
 /// Requests to become leader before a decommission gives up.
 pub const ELECTIONS_MAX: u32 = 60;
 /// Pause between two of these requests.
 pub const ELECTION_INTERVAL: Duration = Duration::from_secs(5);
 /// How late a request of an earlier leader, or one with a lost answer, may still be executed. A
 /// master sends only within seconds of a confirmed leadership; the rest is for a node that hangs.
-pub const LATE_MAX: Duration = Duration::from_secs(120);
+pub const LATE_MAX: Duration = Duration::from_mins(2);
 /// A request whose answer was lost is surely over after this long.
 pub const IN_DOUBT_FOR: Duration = Duration::from_secs(60);
 

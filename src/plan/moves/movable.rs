@@ -7,17 +7,17 @@ use super::{
 };
 use crate::cluster::Cluster;
 use crate::cluster::capability::members;
+use crate::cluster::partition::{Partition, has_unheard_hosts, leader, life};
 use crate::cluster::replica_life::Life;
 use crate::cluster::reports::Replica;
 use crate::ids::Term;
-use crate::model::Members;
+use crate::integrity::copies::is_relieved;
 use crate::model::{
-    Ending, Evidence, FailedAttempt, Leftover, Move, PartitionKind, Phase, StepTaken, Task,
+    Ending, Evidence, FailedAttempt, Leftover, Members, Move, PartitionKind, Phase, StepTaken, Task,
 };
-use crate::moves::waits::Reason;
 use crate::mutants::mutant;
 use crate::quorum::Quorum;
-use crate::volumes::partition::{Partition, has_unheard_hosts, leader, life};
+use crate::waits::Reason;
 use crate::wire::reply::ApiError;
 use std::time::Duration;
 
@@ -269,11 +269,6 @@ impl<'a, P: Movable> MoveOf<'a, P> {
             }
         })
     }
-}
-
-/// The replacement was added before the old replica leaves.
-pub(super) fn is_relieved(mv: &Move) -> bool {
-    mv.task == Task::Relay && !mv.to.addr.is_empty()
 }
 
 /// The time and the term of a change, and what it is based on.

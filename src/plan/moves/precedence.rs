@@ -6,17 +6,16 @@
 use super::fields;
 use super::movable::left_at;
 use crate::cluster::Cluster;
+use crate::cluster::partition::life;
 use crate::cluster::replica_life::Life;
 use crate::ids::PartitionId;
 use crate::model::{
     Actor, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, Displaced, Duty,
     Move, PartitionKind, Phase, RestoreReplica, Task,
 };
-use crate::moves::waits::Reason;
 use crate::mutants::mutant;
 use crate::state::State;
-use crate::volumes::partition::Partition;
-use crate::volumes::partition::life;
+use crate::waits::Reason;
 
 /// The most urgent one is the highest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,22 +75,6 @@ pub fn yields(state: &State, mv: &Move, rank: Rank, replaced: &str) -> bool {
         && !mutant!("a queued move holds up healing")
 }
 
-/// The move cannot progress now, so it holds no slot.
-pub fn is_stalled(state: &State, mv: &Move) -> bool {
-    let dp = state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data);
-    let Some(dp) = dp else { return false };
-    let is_down =
-        |host: &str| state.autopilot.as_ref().is_some_and(|it| it.outages.contains_key(host));
-    mv.is_paused
-        || match mv.phase {
-            _ if mv.raft_force => mv.phase == Phase::Waiting && mv.failures > 0,
-            Phase::Waiting => {
-                mv.failures > 0 || dp.hosts.iter().any(|host| *host != mv.from && is_down(host))
-            }
-            _ => !dp.members().quorum(|host| !is_down(host)).holds(),
-        }
-}
-
 /// Takes the move's marks off its partition.
 pub fn displace(dp: &mut DataPartition, mv: &Move) -> Displaced {
     let displaced = Displaced {
@@ -127,6 +110,7 @@ pub fn requeue(
     let mv = Move {
         failures: 0,
         error: String::new(),
+        lack: None,
         asked: wall_secs,
         since: wall_secs,
         ..displaced.mv

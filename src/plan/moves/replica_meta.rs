@@ -5,10 +5,10 @@
 
 use super::allowed;
 use crate::cluster::Cluster;
+use crate::cluster::partition::leader;
 use crate::cluster::reports::Reports;
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, DecommissionStatus, PartitionKind};
-use crate::volumes::data_partition::leader;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

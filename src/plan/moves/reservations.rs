@@ -3,13 +3,13 @@
 //! A data node reserves the whole size of a new replica that it reopens, until the copy has begun. While reservations
 //! exceed the free space, it refuses new data for every partition on that disk. So a replica gets a size that fits.
 
-use super::room::{Incoming, size_of};
 use crate::cluster::Cluster;
 use crate::cluster::capability::DISK_STATS;
 use crate::ids::PartitionId;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, Move, Volume};
 use crate::mutants::mutant;
+use crate::placement::room::{Incoming, size_of};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

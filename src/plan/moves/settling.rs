@@ -5,14 +5,11 @@
 use crate::limits;
 use crate::model::{Move, PartitionKind, Phase, Task};
 use crate::mutants::mutant;
+use crate::waits::ON_DISK_AFTER;
 use std::time::Duration;
 
-/// Linux writes a dirty page back after 35 s by default. The rest is for a busy disk.
-pub const ON_DISK_AFTER: Duration = Duration::from_secs(60);
-/// Linux only starts the writeback then. Until this time the old replica stays, or its backup does.
-pub const ON_SLOW_DISK_AFTER: Duration = Duration::from_secs(600);
 /// A node computes the CRC of an extent this long after its last append or copy.
-pub const CRC_AFTER: Duration = Duration::from_secs(600);
+pub const CRC_AFTER: Duration = Duration::from_mins(10);
 
 /// So much of each replica is read in seconds, also while an operator's request waits.
 pub fn quickly_read_bytes() -> u64 {

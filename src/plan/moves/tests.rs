@@ -5,12 +5,12 @@ use super::allowed::{expelled_by, is_member};
 use super::stage::{Event, ID, Stage, Staged, assert_step, done, events, flawed, no, unknown};
 use super::{Action, Answer, Ask, MoveChange, PATIENCE_SECS};
 use crate::cluster::Cluster;
+use crate::cluster::partition::Partition;
 use crate::ids::{NodeId, VolumeId};
 use crate::model::{
     Actor, DataPartition, Ending, PartitionStatus, Phase, ReplicaDisk, RestoreReplica, Task,
     Volume, VolumeStatus,
 };
-use crate::volumes::partition::Partition;
 use crate::wire::peer::Peer;
 use crate::wire::report::DataPartitionReport;
 use crate::world::{World, data_addr, data_report};

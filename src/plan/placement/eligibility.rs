@@ -12,17 +12,18 @@ mod tests;
 pub use case::{Chooser, Facts, NewReplica, Room, Site};
 pub use judge::{Case, Force, Overrides, Rule};
 
-use crate::cluster::Cluster;
 use crate::cluster::capability::{MOVES, may_join};
 use crate::cluster::liveness::Liveness;
 use crate::cluster::maintenance::is_in_maintenance;
 use crate::cluster::reports::DataNodeReport;
+use crate::cluster::settings::Rules;
+use crate::cluster::usable::{data_partition_limit, meta_partition_limit};
+use crate::cluster::{Cluster, meta_drains, usable};
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::model::{DataNode, Duty, PartitionKey, PartitionKind, PartitionStatus, Pool};
-use crate::moves::drain;
 use crate::mutants::mutant;
 use crate::placement::racks::RackLevel;
-use crate::placement::{Policy, ZoneMap, same_machine, usable};
+use crate::placement::{Policy, ZoneMap, same_machine};
 use crate::recovery::strays::strays_on;
 use crate::recovery::unrecorded::may_have_other_id;
 use crate::wire::reply::{ApiError, quoted};
@@ -135,7 +136,7 @@ pub(crate) static DRAINING: Rule = Rule {
     is_broken: |case| match case.node.facts {
         Facts::Data(node, ..) => usable::data_node_offline(node),
         Facts::Meta(node, report, _) => {
-            report.to_be_offline || drain::meta::is_active(case.cluster.state, &node.addr)
+            report.to_be_offline || meta_drains::is_active(case.cluster.state, &node.addr)
         }
     },
     // A meta node's drain would be abandoned. `recover` may have to refill a data node that is being drained.
@@ -150,7 +151,7 @@ static PARTITION_LIMIT: Rule = Rule {
     },
     force: unless_named,
     text: |case| {
-        let (count, limit) = usable::partitions_and_limit(case.node.facts, case.cluster.rules);
+        let (count, limit) = partitions_and_limit(case.node.facts, case.cluster.rules);
         ApiError::internal(format!("it has {count} partitions, and the limit is {limit}"))
     },
 };
@@ -218,7 +219,7 @@ pub(crate) static ZONE_CLOSED: Rule = Rule {
     is_broken: |&Case { cluster, node, replica }| {
         let is_judged = match replica.chooser {
             Chooser::Duty(_) => true,
-            Chooser::Drain => replica.from.is_some_and(|it| it.zone != node.zone),
+            Chooser::Drain => replica.home().is_some_and(|it| it.zone != node.zone),
             Chooser::Creation | Chooser::Request => false,
         };
         is_judged && cluster.state.zones.get(node.zone).is_some_and(|it| it.closed)
@@ -419,3 +420,13 @@ pub(crate) static ZONE: Rule = Rule {
         ))
     },
 };
+
+/// The partitions that a node reports, and how many it may have.
+pub(crate) fn partitions_and_limit(node: Facts<'_>, rules: &Rules) -> (u32, u64) {
+    match node {
+        Facts::Data(node, report, _) => (report.partition_count, data_partition_limit(node, rules)),
+        Facts::Meta(_, report, _) => {
+            (report.partition_count, meta_partition_limit(Some(report), rules))
+        }
+    }
+}

@@ -1,8 +1,8 @@
 //! Spreads the leaders of meta partitions over nodes (`/metaPartition/balanceLeader`).
 
 use crate::cluster::Cluster;
+use crate::cluster::partition::leader;
 use crate::ids::PartitionId;
-use crate::volumes::meta_partition::leader;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The replica on `to` is to become leader of the partition.

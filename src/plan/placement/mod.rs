@@ -7,21 +7,20 @@
 //! A new leader first tries the nodes that have reported to it. If they do not suffice, it trusts
 //! the records of the others, so volumes can be created right after a change of leader.
 
-pub mod capacity;
 mod census;
 mod copysets;
 pub mod domain;
 pub mod eligibility;
 pub mod leaders;
-pub mod margin;
+pub mod meta_size;
 mod node_selector;
 pub mod node_set;
 mod node_set_selector;
 mod policy;
 pub mod racks;
 mod refusal;
+pub mod room;
 mod selectors;
-pub mod usable;
 pub mod zone_check;
 mod zones;
 

@@ -9,11 +9,11 @@ use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 
 use crate::cluster::names::compare;
+use crate::cluster::partition::Partition;
 use crate::model::PartitionKind;
 use crate::model::cubefs::nodes::DEFAULT_RACK;
 use crate::model::record::set_or;
 use crate::state::State;
-use crate::volumes::partition::Partition;
 use std::cmp::Ordering;
 
 /// The racks that a partition with the usual replica count needs.

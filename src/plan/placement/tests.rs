@@ -607,6 +607,16 @@ fn the_source_is_no_target_after_it_left_the_hosts() {
 }
 
 #[test]
+fn an_added_replica_keeps_out_of_a_closed_zone() {
+    let (mut world, _, partition) = World::with_data_partition(3);
+    world.zone("far", MediaType::SSD, 2, 1, 1);
+    world.hear_all();
+    assert_eq!(world.target_of(&partition, "", None), Ok(data_addr(2, 1)));
+    world.put(Zone { closed: true, ..Zone::new("far", MediaType::SSD) });
+    assert!(world.target_of(&partition, "", None).is_err());
+}
+
+#[test]
 fn a_refused_move_names_the_place_that_lacks_a_node() {
     let (mut world, volume, partition) = World::with_data_partition(3);
     let refusal =

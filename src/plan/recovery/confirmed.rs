@@ -3,10 +3,10 @@
 //! A mount works without masters, and would replace the hosts that it knows with those of the backup.
 
 use crate::cluster::Cluster;
+use crate::cluster::partition::{Partition, leader, members};
 use crate::model::{PartitionKind, Volume};
 use crate::mutants::mutant;
 use crate::recovery::unrecorded::unrecorded;
-use crate::volumes::partition::{Partition, leader, members};
 
 /// The record is current, or the leader of the partition names the same hosts.
 pub fn has_current_hosts<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> bool {

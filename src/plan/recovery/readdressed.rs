@@ -4,6 +4,7 @@
 //! anything. It may have had another address, or masters whose store has been emptied since.
 
 use crate::cluster::Cluster;
+use crate::cluster::records::is_blank;
 use crate::ids::PartitionId;
 use crate::limits::NODE_LOADS_WITHIN;
 use crate::model::PartitionKind;
@@ -18,13 +19,6 @@ use std::time::Duration;
 pub const OTHERS_LISTED_MAX: usize = 100_000;
 /// A node that has registered with the last leader has asked for its partitions after this time.
 const ASKS_WITHIN: Duration = Duration::from_secs(60);
-
-/// These masters have never created a partition. The cluster is new, or their store was emptied.
-pub fn is_blank(state: &State) -> bool {
-    state.counter(crate::model::Counter::DataPartition) == 0
-        && state.data_partitions.is_empty()
-        && state.meta_partitions.is_empty()
-}
 
 /// The node has not reported since it registered, or since this master leads.
 pub fn is_unheard(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {

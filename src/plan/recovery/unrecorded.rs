@@ -4,28 +4,18 @@
 //! Invariant: no answer makes a node set aside a replica, unless a record says that it was deleted or
 //! moved away. Where records were never lost, their absence says so.
 
-use super::readdressed::is_blank;
 use super::strays::{Stray, live_strays, strays, strays_on};
 use crate::cluster::Cluster;
+use crate::cluster::partition::{Partition, leader, members};
+use crate::cluster::records::{is_blank, is_surveyed};
 use crate::ids::{NodeId, PartitionId};
 use crate::limits::{IDS_LEFT_OUT, META_IDS_STAGGERED, NODE_LOADS_WITHIN, ids_since_backup_max};
 use crate::model::{Counter, PartitionKey, PartitionKind};
 use crate::state::State;
-use crate::volumes::partition::{Partition, leader, members};
 use crate::wire::peer::Peer;
 
 /// Recorded replicas of a node that are asked for its id. They all know the same process.
 const ASKED_FOR_ID_MAX: usize = 8;
-
-/// The records come from a backup, or did so once.
-pub fn was_restored(state: &State) -> bool {
-    state.restored.is_some() || state.survey.is_some()
-}
-
-/// The node is known to hold nothing but what the records say.
-pub fn is_surveyed(state: &State, addr: &str) -> bool {
-    state.restored.is_none() && state.survey.as_ref().is_none_or(|it| it.surveyed.contains(addr))
-}
 
 /// The counter that gives the ids of such partitions.
 pub fn counter_of(kind: PartitionKind) -> Counter {

@@ -1,9 +1,9 @@
 //! A drained node is removed exactly if no replica is on it, may come to it, or may be left on it.
 
+use crate::cluster::meta_drains::{self, Known, Step};
 use crate::ids::PartitionId;
 use crate::model::{CreateIntent, Leftover, Move, PartitionKind};
 use crate::moves::disks;
-use crate::moves::drain::meta::{self, Known, Step};
 use crate::world::choices::for_all;
 use crate::world::{World, data_addr, meta_addr};
 
@@ -69,7 +69,7 @@ fn only_its_own_replicas_keep_a_drained_node() {
                 disks::is_empty(&world.state, node, is_down)
             } else {
                 let deleted = has_deleted.then_some(PartitionId(7)).into_iter().collect();
-                let step = meta::next(&world.state, &drained, &Known { is_down, deleted });
+                let step = meta_drains::next(&world.state, &drained, &Known { is_down, deleted });
                 let stays_host = is_host && own != Some(Tie::Source);
                 assert_eq!(step == Step::Abandon, stays_host, "{case}");
                 step == Step::Remove

@@ -1,8 +1,8 @@
 //! A move holds a concurrency slot exactly if it could take its next step.
 
 use super::{node, partition, racked};
+use crate::cluster::records::is_stalled;
 use crate::model::{Autopilot, Move, Phase};
-use crate::moves::precedence::is_stalled;
 use crate::world::choices::for_all;
 
 #[test]

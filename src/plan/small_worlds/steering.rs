@@ -2,8 +2,8 @@
 
 use super::{hear, node, partition, racked};
 use crate::ids::PartitionId;
-use crate::integrity::copies::known_for_secs;
 use crate::model::{DataPartition, Move, PartitionKind, PastMove};
+use crate::moves::known_targets::known_for_secs;
 use crate::volumes::steering::Detour;
 use crate::volumes::volume::Facts;
 use crate::volumes::writes::{Budgets, Outlook};

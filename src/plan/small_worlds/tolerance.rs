@@ -2,9 +2,9 @@
 
 use super::{hear, partition, racked};
 use crate::model::DataNode;
-use crate::placement::margin::{Margin, of_volume};
 use crate::quorum::Quorum;
 use crate::volumes::data_partition::check_volume;
+use crate::volumes::margin::{Margin, of_volume};
 use crate::world::choices::{all, for_all};
 
 #[test]

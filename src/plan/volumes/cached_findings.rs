@@ -3,11 +3,11 @@
 
 use crate::cluster::Moment;
 use crate::cluster::changed::full_check_interval;
+use crate::cluster::pieces::{Pieces, Scope};
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::partitions_per_piece;
 use crate::model::DataPartition;
-use crate::volumes::partition::Findings;
-use crate::volumes::pieces::{Pieces, Scope};
+use crate::volumes::findings::Findings;
 use crate::volumes::volume::Facts;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -3,21 +3,17 @@
 //! v3.5.3 stores the status in a check every five seconds; here it is computed when it is needed. A
 //! replica that has not reported to a new leader yet counts as its record says.
 
-pub use super::partition::{
-    Assessment, Findings, ReplicaState, forbids_proto_0, leader, life, live_hosts, lost_its_leader,
-};
-use super::partition::{count_assessed, life_of};
+use super::findings::{Assessment, Findings, ReplicaState, count_assessed};
 use super::read_only::data_reason;
 use super::volume::Facts;
+use crate::cluster::partition::{is_stuck, life_of};
 use crate::cluster::replica_life::Life;
 use crate::cluster::reports::{DataPartitionReports, DataReplica, Reports};
 use crate::cluster::{Cluster, Moment};
 use crate::integrity::copies::hides_replica;
 use crate::limits::DATA_NODE_RESERVED;
-use crate::model::InPool;
-use crate::model::{DataPartition, PartitionStatus, Volume};
-use crate::moves::fence::is_fenced;
-use crate::volumes::partition::is_stuck;
+use crate::model::{DataPartition, InPool, PartitionStatus, Volume};
+use crate::volumes::fence::is_fenced;
 use crate::volumes::writes::has_main_class;
 use std::sync::Arc;
 

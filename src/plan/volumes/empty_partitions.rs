@@ -1,7 +1,7 @@
 //! Empty meta partitions, which an operator may freeze and then clean.
 
-use super::meta_partition::leader;
 use crate::cluster::Cluster;
+use crate::cluster::partition::leader;
 use crate::cluster::reports::{MetaPartitionReports, Reports};
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::INODE_MAX;

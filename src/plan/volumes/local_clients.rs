@@ -6,14 +6,14 @@
 //! which writes only to its fastest partitions.
 
 use crate::cluster::Cluster;
+use crate::cluster::partition::live_hosts;
 use crate::integrity::copies::hides_replica;
 use crate::model::DataPartition;
-use crate::moves::waits::Reason;
 use crate::mutants::mutant;
 use crate::state::State;
-use crate::volumes::partition::live_hosts;
 use crate::volumes::volume::Facts;
 use crate::volumes::writes::{Budgets, takes_new_data};
+use crate::waits::Reason;
 
 const FASTEST_SELECTOR: &str = "kfaster";
 const STORED_EVERY_SECS: u64 = 3_600;

@@ -1,20 +1,19 @@
 //! What a meta partition can do, and when the last one of a volume is split.
 
-pub use super::partition::{
-    Assessment, Findings, ReplicaState, forbids_proto_0, leader, life, live_hosts, lost_its_leader,
-};
-use super::partition::{Partition, count_assessed, is_stuck, life_of};
-use super::partition::{assessed_life, live_quorum};
+use super::findings::{Assessment, Findings, ReplicaState, assessed_life, count_assessed};
 use super::read_only::meta_reason;
+use crate::cluster::partition::{
+    Partition, is_stuck, leader, life, life_of, live_hosts, live_quorum,
+};
+use crate::cluster::records::last_of_volume;
 use crate::cluster::replica_life::Life;
 use crate::cluster::reports::{MetaPartitionReports, MetaReplica, Reports};
+use crate::cluster::usable::{meta_node_over_threshold, meta_node_writable};
 use crate::cluster::{Cluster, Moment};
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::INODE_MAX;
 use crate::model::{Freeze, MetaPartition, PartitionStatus, Volume};
 use crate::mutants::mutant;
-use crate::placement::usable::{meta_node_over_threshold, meta_node_writable};
-use crate::state::State;
 use crate::wire::reply::{ApiError, errors};
 use std::sync::Arc;
 
@@ -26,11 +25,6 @@ const WRITABLE_MIN: usize = 3;
 const FULL_RATIO: f64 = 0.75;
 /// Meta partitions that a volume may start with.
 const INITIAL: std::ops::RangeInclusive<u64> = 3..=100;
-
-/// The last meta partition of a volume: the newest one, whose inode range ends at [`INODE_MAX`].
-pub fn last_of_volume(state: &State, volume: VolumeId) -> Option<&Arc<MetaPartition>> {
-    state.meta_partitions_of_volume(volume).max_by_key(|partition| partition.partition_id)
-}
 
 /// [`assess`] for a single partition. It searches the volume for its last one each time.
 pub fn assess_one(cluster: &Cluster<'_>, partition: &MetaPartition) -> Assessment {

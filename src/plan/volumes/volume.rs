@@ -2,12 +2,13 @@
 
 use super::data_partition;
 use crate::cluster::Cluster;
+use crate::cluster::partition::{Partition, live_hosts, lost_its_leader};
 use crate::cluster::reports::{MetaPartitionReports, sum};
 use crate::limits::{GIB, deletion_count_interval};
-use crate::model::InPool;
-use crate::model::{DataPartition, MediaType, PartitionStatus, StorageClass, Volume, VolumeType};
+use crate::model::{
+    DataPartition, InPool, MediaType, PartitionStatus, StorageClass, Volume, VolumeType,
+};
 use crate::mutants::mutant;
-use crate::volumes::partition::{Partition, live_hosts};
 use crate::wire::reply::ApiError;
 use crate::wire::report::StatOfStorageClass;
 use std::collections::BTreeMap;
@@ -21,7 +22,7 @@ const AUTO_CREATE_AGE_SECS_MIN: i64 = 5;
 const AUTO_CREATE_INTERVAL: Duration = Duration::from_secs(60);
 /// A new leader creates none before this: it does not know yet what is writable. v3.5.3 counts from
 /// the start of the process, so a later leader creates too many.
-const AUTO_CREATE_AFTER: Duration = Duration::from_secs(120);
+const AUTO_CREATE_AFTER: Duration = Duration::from_mins(2);
 /// The number of read-write data partitions that a volume is kept at, per medium.
 const WRITABLE_WANTED: usize = 10;
 /// Above this capacity a volume is large, GB.
@@ -228,8 +229,7 @@ pub fn is_writable_soon(cluster: &Cluster<'_>, partition: &DataPartition, facts:
             && seen.live == usize::from(partition.replica_num)
             && seen.replicas.iter().all(|it| it.status == PartitionStatus::READ_WRITE)
             && !partition.is_recover
-            && (cluster.reports.lag.is_behind()
-                || !data_partition::lost_its_leader(cluster, partition))
+            && (cluster.reports.lag.is_behind() || !lost_its_leader(cluster, partition))
     };
     !partition.is_discard && (seen.status == PartitionStatus::READ_WRITE || is_between_leaders())
 }
@@ -322,12 +322,6 @@ pub fn counts_as_deleted(volume: &Volume, wall_secs: i64) -> bool {
     volume.is_deleted()
         && (!volume.forbidden
             || (lived_through && volume.delete_exec_time.unix_secs() <= wall_secs))
-}
-
-/// The volume's deletion is final, so its partitions may be deleted: it is marked, and its record
-/// has no delay left. From then on neither a clock nor an undelete can bring it back.
-pub fn may_be_removed(volume: &Volume) -> bool {
-    volume.is_deleted() && !volume.waits_for_deletion()
 }
 
 /// The next step of a delayed deletion.

@@ -3,11 +3,11 @@
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, DecommissionStatus, Volume};
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::partition::{life, lost_its_leader};
 use crate::plan::cluster::replica_life::Life;
 use crate::plan::integrity::meta_contents::Differences;
 use crate::plan::moves::mark::ALL_UNAVAILABLE;
 use crate::plan::moves::replica_meta::has_no_same_peer;
-use crate::plan::volumes::{data_partition, meta_partition};
 use crate::wire::prometheus::Page;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,11 +48,11 @@ pub(super) fn data(page: &mut Page, cluster: &Cluster<'_>) {
             let medium = cluster.pool_of(dp).media().text();
             let mut count =
                 |name| *troubled.entry((name, record.dp_replica_num, medium)).or_default() += 1;
-            let lives = |host: &&String| data_partition::life(cluster, &**dp, host) != Life::Dead;
+            let lives = |host: &&String| life(cluster, &**dp, host) != Life::Dead;
             if dp.hosts.iter().filter(lives).count() < usize::from(record.dp_replica_num) {
                 count("replica_missing_dp_count");
             }
-            if dp.partition_type == 0 && data_partition::lost_its_leader(cluster, &**dp) {
+            if dp.partition_type == 0 && lost_its_leader(cluster, &**dp) {
                 count("dp_missing_Leader_count");
             }
         }
@@ -76,10 +76,10 @@ pub(super) fn meta(
     let (mut missing, mut leaderless) = (0, 0);
     for record in state.volumes.values().filter(|record| !record.is_deleted()) {
         for mp in state.meta_partitions_of_volume(record.id) {
-            let lives = |host: &&String| meta_partition::life(cluster, &**mp, host) != Life::Dead;
+            let lives = |host: &&String| life(cluster, &**mp, host) != Life::Dead;
             missing +=
                 u64::from(mp.hosts.iter().filter(lives).count() < usize::from(mp.replica_num));
-            leaderless += u64::from(meta_partition::lost_its_leader(cluster, &**mp));
+            leaderless += u64::from(lost_its_leader(cluster, &**mp));
             if unlike.contains_key(&mp.partition_id) && !mp.is_recover {
                 page.gauge(
                     "mp_inconsistent",

@@ -3,7 +3,7 @@
 use crate::http::query;
 use crate::nodes::Kind;
 use crate::run::clients::history::{Op, Way};
-use cfs_master::plan::moves::fence;
+use cfs_master::plan::volumes::fence;
 use serde_json::Value;
 use std::collections::BTreeSet;
 

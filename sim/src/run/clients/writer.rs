@@ -7,7 +7,7 @@ use crate::nodes::{Fleet, Kind, NodeView, Write};
 use crate::world::entropy::Stream;
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Actor, Move, PartitionKey, PartitionKind, Phase, Task};
-use cfs_master::plan::moves::fence;
+use cfs_master::plan::volumes::fence;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use std::time::Duration;
 /// Pause between two writes to a partition.
 pub const WRITE_EVERY: Duration = Duration::from_millis(200);
 /// A meta node, which deletes extents, asks for the hosts this often. Clients do so every minute.
-const VIEW_KEPT_FOR: Duration = Duration::from_secs(120);
+const VIEW_KEPT_FOR: Duration = Duration::from_mins(2);
 /// A partition is written for this long after its last move.
 const FOLLOWED_FOR: Duration = Duration::from_secs(150);
 /// Partitions that are followed at a time.

@@ -44,7 +44,7 @@ const COMMITS_JUDGED_OVER: Duration = Duration::from_secs(60);
 /// So many runs in a thousand end with a rest. Masters forget what they keep for ten minutes first.
 const RESTS_PER_MILLE: u64 = 20;
 const SETTLES_WITHIN: Duration = Duration::from_secs(750);
-const RESTS_FOR: Duration = Duration::from_secs(300);
+const RESTS_FOR: Duration = Duration::from_mins(5);
 const REST_SAMPLES: usize = 6;
 const RECORDS_MORE: u64 = 3;
 const CONNECTIONS_MORE: u64 = 20;

@@ -7,7 +7,7 @@ use crate::world::entropy::Stream;
 use cfs_master::model::{
     Autopilot, ClusterValue, DataNode, Duty, DutyMode, Hold, MetaNode, QuietKind, Silence, Volume,
 };
-use cfs_master::plan::autopilot::record_of;
+use cfs_master::plan::cluster::records::record_of;
 use cfs_master::state::{State, Txn};
 use std::sync::Arc;
 

@@ -47,6 +47,7 @@ pub fn found(scene: &Scene, options: &Options) {
     }
     let founded = scene.commit(|it, txn| {
         let created = it.cluster.wall_secs - 3_600;
+        cfs_master::state::migrations::advance(it.cluster.state, txn, created);
         txn.put(ClusterValue {
             decommission_limit: [3, 10, 0][scene.draw(3) as usize],
             decommission_first_host_disk_parallel_limit: [2, 10][scene.draw(2) as usize],

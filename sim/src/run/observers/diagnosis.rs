@@ -1,9 +1,8 @@
 //! Compares what the masters tell operators, clients and nodes with what is.
 
-use crate::checks::Invariant;
 use crate::checks::agreement::Replicas;
 use crate::checks::diagnosis::{Truth, wrong};
-use crate::checks::{Violation, copies, incidents, orders, views};
+use crate::checks::{Invariant, Violation, copies, incidents, orders, views};
 use crate::http;
 use crate::nodes::Kind;
 use crate::run::observers::holdings;
@@ -12,7 +11,7 @@ use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
 use cfs_master::model::{PartitionKind, Phase};
-use cfs_master::plan::volumes::partition::Partition;
+use cfs_master::plan::cluster::partition::Partition;
 use cfs_master::state::State;
 use serde_json::Value;
 use std::time::Duration;

@@ -5,8 +5,8 @@ use crate::checks::deletions::is_finally_deleted;
 use crate::checks::ground::Ground;
 use crate::checks::waits::{Stated, Work};
 use cfs_master::model::{Actor, Brake, Duty, Ending, Move, PartitionKey, PartitionKind, Phase};
-use cfs_master::plan::autopilot::record_of;
-use cfs_master::plan::moves::waits::{Awaits, Reason};
+use cfs_master::plan::cluster::records::record_of;
+use cfs_master::plan::waits::{Awaits, Reason};
 
 pub fn stated(ground: &Ground<'_>, Leader { live, .. }: &Leader<'_>) -> Vec<Stated> {
     let (state, record, pilot) = (ground.state, record_of(ground.state), live.pilot());

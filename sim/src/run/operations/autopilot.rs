@@ -5,7 +5,7 @@ use super::{Judged, VOLUME};
 use crate::nodes::{Kind, Mishap};
 use cfs_master::limits::GIB;
 use cfs_master::model::{Counter, Duty, PartitionKind};
-use cfs_master::plan::moves::fence::appends_continue;
+use cfs_master::plan::volumes::fence::appends_continue;
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::release::Release;
 use serde_json::Value;
@@ -173,7 +173,7 @@ impl Desk {
             // The duty ends once its moves in flight would reach the goal, and an open file can fail one.
             let mut past = it.state().past_moves.values();
             let least =
-                if past.any(|it| it.last.error == &*appends_continue().msg) { 90 } else { 85 };
+                if past.any(|it| it.last.error == *appends_continue().msg) { 90 } else { 85 };
             if !shows_disks {
                 return it.fleet().space(&node.addr).1 * 100 <= total * least;
             }

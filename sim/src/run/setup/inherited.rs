@@ -36,7 +36,7 @@ const DECOMMISSIONED_PER_MILLE: u64 = 400;
 /// Where the store of the former master lies.
 const FORMER_DIR: &str = "former";
 const AGAIN: Duration = Duration::from_secs(1);
-const PREPARED_WITHIN: Duration = Duration::from_secs(300);
+const PREPARED_WITHIN: Duration = Duration::from_mins(5);
 
 /// The store of the former master, and its nodes.
 pub struct Inherited {

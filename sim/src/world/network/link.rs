@@ -52,7 +52,7 @@ pub struct Link {
 /// Pause before an unacknowledged segment is sent again. It doubles each time.
 pub const RESEND_FIRST: Duration = Duration::from_millis(200);
 /// The longest such pause.
-pub const RESEND_MAX: Duration = Duration::from_secs(120);
+pub const RESEND_MAX: Duration = Duration::from_mins(2);
 /// Times after the first SYN at which it is sent again.
 pub const SYN_RETRIES_SECS: [u64; 6] = [1, 3, 7, 15, 31, 63];
 /// Connecting gives up this long after the first SYN.

@@ -2,11 +2,12 @@
 
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{DataPartition, InternedList, Move, PartitionKind, Phase, Volume};
+use crate::plan::cluster::partition::{Partition, leader, lives};
 use crate::plan::cluster::replica_life::Life;
 use crate::plan::cluster::{Cluster, capability};
 use crate::plan::integrity::copies::describe;
 use crate::plan::recovery::strays::{self, Stray};
-use crate::plan::volumes::partition::{Findings, Found, Partition, leader, lives};
+use crate::plan::volumes::findings::{Findings, Found};
 use crate::state::State;
 use crate::wire::peer::Peer;
 use crate::wire::reply::quoted;

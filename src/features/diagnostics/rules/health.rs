@@ -21,15 +21,16 @@ pub(crate) use {cases::Symptom, masters::master_disks, masters::not_joined, volu
 
 use crate::ids::VolumeId;
 use crate::model::{PartitionKey, PartitionKind, Phase, QuietKind, Silence};
-use crate::plan::autopilot::{Status, record_of};
+use crate::plan::autopilot::Status;
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::records::record_of;
 
 use crate::plan::cluster::liveness::Liveness;
 use crate::plan::cluster::maintenance::{maintained, quiet};
+use crate::plan::cluster::records::is_stalled;
 use crate::plan::cluster::safeguards::Safeguards;
-use crate::plan::moves::precedence::is_stalled;
-use crate::plan::placement::margin::Margins;
-use crate::plan::volumes::partition::{Found, Trouble, Troubled};
+use crate::plan::volumes::findings::{Found, Trouble, Troubled};
+use crate::plan::volumes::margin::Margins;
 use crate::wire::reply::printable;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,15 +4,15 @@ use crate::ids::PartitionId;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::partition::{Partition, leader, live_hosts};
 use crate::plan::cluster::reports::NodeKey;
-use crate::plan::volumes::partition::{Partition, leader, live_hosts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Leaders come back to a node when it has worked for so long.
-const BACK_AFTER: Duration = Duration::from_secs(300);
+const BACK_AFTER: Duration = Duration::from_mins(5);
 /// A node that has not loaded its partitions by then is no longer waited for.
-const RESTARTS_WITHIN: Duration = Duration::from_secs(1_800);
+const RESTARTS_WITHIN: Duration = Duration::from_mins(30);
 /// So many come back in each round: clients of these partitions wait for a moment.
 const BACK_PER_ROUND: usize = 4;
 

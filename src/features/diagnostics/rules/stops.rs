@@ -3,16 +3,16 @@
 
 use super::writable::takers;
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::Members;
-use crate::model::{InternedList, PartitionKind};
+use crate::model::{InternedList, Members, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::partition::{Partition, life, lives};
+use crate::plan::cluster::records::was_restored;
 use crate::plan::cluster::replica_life::Life;
 use crate::plan::cluster::reports::NodeKey;
 use crate::plan::integrity::copies::is_complete;
-use crate::plan::placement::margin::quorum;
-use crate::plan::recovery::unrecorded::{unrecorded, was_restored};
-use crate::plan::volumes::partition::{Partition, life, lives};
+use crate::plan::recovery::unrecorded::unrecorded;
+use crate::plan::volumes::margin::quorum;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many further nodes are named that could stop too.

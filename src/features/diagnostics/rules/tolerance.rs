@@ -3,8 +3,8 @@
 use crate::model::Volume;
 use crate::plan::cluster::Cluster;
 use crate::plan::placement::machine;
-use crate::plan::placement::margin::{Margin, of_volume};
 use crate::plan::placement::racks::{Rack, RackLevel};
+use crate::plan::volumes::margin::{Margin, of_volume};
 use crate::state::State;
 use cfs_master_base::quorum::Quorum;
 

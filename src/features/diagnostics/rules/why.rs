@@ -2,25 +2,26 @@
 
 use super::age;
 use super::health::Outages;
-use crate::model::Pool;
 use crate::model::{
     DataNode, DataPartition, Ending, MetaNode, MetaPartition, Move, PartitionKey, PartitionKind,
-    PartitionStatus, PastMove, Phase, Volume,
+    PartitionStatus, PastMove, Phase, Pool, Volume,
 };
 use crate::plan::autopilot::repair_room;
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::broken::{fault_of, faults_on};
 use crate::plan::cluster::capability::{MOVES, may_copy};
 use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::partition::{Partition, life, lost_its_leader};
+use crate::plan::cluster::records::last_of_volume;
 use crate::plan::cluster::replica_life::Life;
 use crate::plan::integrity::copies::{describe, is_condemned};
-use crate::plan::moves::waits::Reason;
 use crate::plan::placement::eligibility::{NewReplica, Site};
 use crate::plan::placement::{Policy, Selectors, choose_for};
-use crate::plan::volumes::partition::{Assessment, Partition, life};
+use crate::plan::volumes::findings::Assessment;
 use crate::plan::volumes::steering::Detour;
 use crate::plan::volumes::volume::{Facts, has_never_had_leader};
 use crate::plan::volumes::{data_partition, meta_partition};
+use crate::plan::waits::Reason;
 use crate::view::autopilot::slow_text;
 use crate::view::units::size;
 use crate::wire::reply::printable;
@@ -291,7 +292,7 @@ pub fn volume(cluster: &Cluster<'_>, volume: &Volume) -> Answer {
             *unreachable.entry(host).or_default() += 1;
         }
     }
-    let last = meta_partition::last_of_volume(state, volume.id).map(|last| last.partition_id);
+    let last = last_of_volume(state, volume.id).map(|last| last.partition_id);
     let (mut meta, mut meta_writable) = (0, 0);
     for mp in state.meta_partitions_of_volume(volume.id) {
         let is_last = last == Some(mp.partition_id);
@@ -312,9 +313,9 @@ pub fn volume(cluster: &Cluster<'_>, volume: &Volume) -> Answer {
             "{host} is unreachable, and hosts {count} of the data partitions that are not writable"
         )
     }));
-    let stuck = state.data_partitions_of_volume(volume.id).filter(|dp| {
-        has_never_had_leader(cluster, dp) && data_partition::lost_its_leader(cluster, &***dp)
-    });
+    let stuck = state
+        .data_partitions_of_volume(volume.id)
+        .filter(|dp| has_never_had_leader(cluster, dp) && lost_its_leader(cluster, &***dp));
     because.extend(Some(stuck.count()).filter(|it| *it > 0).map(|count| {
         format!(
             "{count} new data partitions have never had a leader, so no more are created: check the raft ports of the data nodes"

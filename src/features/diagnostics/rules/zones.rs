@@ -2,9 +2,9 @@
 
 use crate::model::{InPool, PartitionKey, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::partition::Partition;
 use crate::plan::placement::eligibility::Site;
 use crate::plan::placement::{Policy, ZoneMap};
-use crate::plan::volumes::partition::Partition;
 use std::collections::BTreeMap;
 
 /// Where each node stands, and the zones that have nodes.

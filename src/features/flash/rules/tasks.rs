@@ -14,11 +14,11 @@ use std::time::Duration;
 /// Manual flash tasks at a time.
 pub const FLASH_TASKS_MAX: i32 = 8;
 /// Interval of polling for a manual flash task to start.
-pub const FLASH_DISPATCH_INTERVAL: Duration = Duration::from_secs(120);
+pub const FLASH_DISPATCH_INTERVAL: Duration = Duration::from_mins(2);
 /// The pause after one was started.
 pub const FLASH_DISPATCH_AGAIN: Duration = Duration::from_secs(60);
 /// A manual flash task without a report for this long has failed.
-pub const FLASH_TASK_LOST_AFTER: Duration = Duration::from_secs(300);
+pub const FLASH_TASK_LOST_AFTER: Duration = Duration::from_mins(5);
 /// Warming up needs a volume whose blocks stay in the cache for at least this long, seconds.
 pub const FLASH_WARMUP_TTL_MIN_SECS: i64 = 600;
 

@@ -8,14 +8,15 @@ use crate::ids::PartitionId;
 use crate::model::{BalancePlan, MetaPartition, PartitionBalance, PartitionKind, ReplicaBalance};
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::liveness::Liveness;
-use crate::plan::moves::drain::meta::plan::follow;
+use crate::plan::cluster::partition::{leader, live_hosts};
 use crate::plan::moves::meta::allowed;
 use crate::plan::placement::eligibility::Site;
-use crate::plan::volumes::partition::{leader, lost_its_leader};
+use crate::plan::schedule::meta_plan::follow;
 use crate::wire::reply::{ApiError, errors};
+use std::time::Duration;
 
-/// A plan skips a partition whose other move is older than this.
-const OTHER_MOVE_AWAITED_SECS: u64 = 300;
+/// A plan skips a partition that has had no leader, or another move, for this long.
+const PATIENCE: Duration = Duration::from_mins(5);
 
 /// What becomes of the next partition of a plan.
 enum Turn {
@@ -48,7 +49,10 @@ pub fn advanced(
     let id = entry.id;
     let next = entry.moves.iter().position(|goal| goal.status != status::DONE).expect("it is open");
     let mut failure = None;
-    if entry.moves[next].status == status::RUNNING {
+    // Between two goals of a partition, another move may have taken the next replica away.
+    let mp = cluster.state.meta_partitions.get(&id);
+    let has_left = next > 0 && mp.is_some_and(|mp| !mp.hosts.contains(&entry.moves[next].source));
+    if has_left || entry.moves[next].status == status::RUNNING {
         let goal = &mut entry.moves[next];
         follow(cluster.state, id, goal, None);
         failure = (goal.status == status::ERROR).then(|| goal.msg.clone());
@@ -97,8 +101,10 @@ fn turn(cluster: &Cluster<'_>, entry: &PartitionBalance) -> Turn {
     if is_untouched && let Some(turn) = obstacle(cluster, entry, mp) {
         return turn;
     }
-    let is_moving = cluster.state.moves.contains_key(&(PartitionKind::Meta, entry.id));
-    let is_electing = leader(cluster, &**mp).is_none() && !lost_its_leader(cluster, &**mp);
+    // A recovery without a move is that of a Go master. It ends once all replicas are live and have caught up.
+    let is_moving = cluster.state.moves.contains_key(&(PartitionKind::Meta, entry.id))
+        || (mp.is_recover && live_hosts(cluster, &**mp).len() == mp.hosts.len());
+    let is_electing = leader(cluster, &**mp).is_none() && !stays_leaderless(cluster, mp);
     if is_moving || is_electing || allowed::is_time(mp, cluster.wall_secs).is_err() {
         return Turn::Wait;
     }
@@ -121,11 +127,19 @@ fn obstacle(cluster: &Cluster<'_>, entry: &PartitionBalance, mp: &MetaPartition)
         Turn::Skip(format!("skip rebalance meta partition({}), because {why}.", entry.id))
     };
     let other = cluster.state.moves.get(&(PartitionKind::Meta, entry.id));
-    let is_old = |asked: i64| asked.abs_diff(cluster.wall_secs) >= OTHER_MOVE_AWAITED_SECS;
-    if other.map_or(mp.is_recover, |mv| is_old(mv.asked)) {
+    let is_old = |asked: i64| asked.abs_diff(cluster.wall_secs) >= PATIENCE.as_secs();
+    if other.map_or(mp.is_recover && live_hosts(cluster, mp).len() < mp.hosts.len(), |mv| {
+        is_old(mv.asked)
+    }) {
         return Some(skip("it is recovering"));
     }
-    lost_its_leader(cluster, mp).then(|| skip("no leader exist"))
+    stays_leaderless(cluster, mp).then(|| skip("no leader exist"))
+}
+
+fn stays_leaderless(cluster: &Cluster<'_>, mp: &MetaPartition) -> bool {
+    let led_at = cluster.reports.meta_partition(mp.partition_id).and_then(|it| it.leader_at());
+    leader(cluster, mp).is_none()
+        && cluster.now >= led_at.unwrap_or(cluster.reports.since()) + PATIENCE
 }
 
 /// May the destination still take the replica, as when the plan was made?

@@ -2,8 +2,7 @@
 //! no plan makes a node too full, and a running plan ends with all moves done or says why not.
 //! Method: plans on random clusters, run while moves take long and leaders change.
 
-use super::execution;
-use super::{Draft, relieve, status};
+use super::{Draft, execution, relieve, status};
 use crate::features::meta_plans::run::drain_plan;
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::limits::GIB;
@@ -12,8 +11,8 @@ use crate::model::{
     BalancePlan, MediaType, MetaNode, MetaPartition, Move, PartitionBalance, PartitionKind,
     ReplicaBalance, StorageClass, Task, Volume,
 };
-use crate::plan::moves::drain;
 use crate::plan::placement::eligibility::Site;
+use crate::plan::schedule::meta_plan;
 use crate::plan::world::{WALL, World, meta_addr, meta_heartbeat, meta_report};
 use crate::wire::reply::ApiError;
 use crate::wire::report::{MetaNodeHeartbeatResponse, MetaPartitionReport};
@@ -655,6 +654,17 @@ fn a_move_that_cannot_begin_fails_the_plan() {
 }
 
 #[test]
+fn a_later_replica_that_another_move_has_taken_is_done() {
+    let mut run = Run::relief(one_full_node());
+    let mut plan = run.plan();
+    let later = ReplicaBalance { source: meta_addr(1, 9), ..first_move(&plan).clone() };
+    plan.plan[0].moves.push(later);
+    plan.plan[0].moves[0].status = status::DONE.into();
+    run.stage.world.put(plan);
+    assert_eq!((run.finish().status.as_str(), run.migrated.len()), ("done", 0));
+}
+
+#[test]
 fn a_move_that_fails_or_is_cancelled_ends_the_plan() {
     use crate::model::{Ending, PastMove};
     for ending in [Ending::Failed, Ending::Cancelled] {
@@ -675,13 +685,13 @@ fn the_plan_of_a_drain_is_done_when_the_last_replica_has_left() {
     let (mut stage, addr) = (one_full_node(), meta_addr(1, 3));
     let plan = stage.empty(&addr).plan;
     for (left, entry) in plan.plan.iter().enumerate() {
-        let followed = drain::meta::plan::followed(&stage.world.view(), &plan, &addr, &[]);
+        let followed = meta_plan::followed(&stage.world.view(), &plan, &addr, &[]);
         assert_eq!((followed.status.as_str(), followed.done_count), ("running", left as i64));
         let mut mp = stage.mp(entry.id);
         mp.hosts.retain(|host| *host != addr);
         stage.world.put(mp);
     }
-    let followed = drain::meta::plan::followed(&stage.world.view(), &plan, &addr, &[]);
+    let followed = meta_plan::followed(&stage.world.view(), &plan, &addr, &[]);
     assert_eq!((followed.status.as_str(), followed.done_count), ("done", plan.total));
 }
 

@@ -7,13 +7,13 @@
 use super::Broken;
 use crate::model::{DataPartition, Duty, DutyMode, PartitionKind};
 use crate::mutants::mutant;
-use crate::plan::autopilot::record_of;
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::partition::{Partition, leader, members, reported_life};
+use crate::plan::cluster::records::record_of;
 use crate::plan::cluster::replica_life::Life;
 use crate::plan::cluster::stuck::{Sign, Stuck, is_moving};
 use crate::plan::moves::allowed::{is_healthy, is_outside_group};
 use crate::plan::moves::gate::{Basis, permit};
-use crate::plan::volumes::partition::{Partition, leader, members, reported_life};
 use std::collections::BTreeSet;
 
 #[derive(Debug, PartialEq)]

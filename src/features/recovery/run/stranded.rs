@@ -20,7 +20,7 @@ const A_ROUND_MAX: usize = 64;
 const LEADS_WITHIN: Duration = Duration::from_secs(20);
 /// Clients may lose overwrites between the election and the probe.
 const PROBE_PAUSE: Duration = Duration::from_millis(100);
-const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(600);
+const TRIED_AGAIN_AFTER: Duration = Duration::from_mins(10);
 
 /// When the last replica of each partition was last to lead alone.
 #[derive(Default)]

@@ -2,10 +2,10 @@
 
 use crate::model::own::slow::Device;
 use crate::model::{PartitionKey, PartitionKind, QuietKind};
-use crate::plan::autopilot::record_of;
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::maintenance::quiet;
-use crate::plan::volumes::partition::{Partition, leader, live_hosts};
+use crate::plan::cluster::partition::{Partition, leader, live_hosts};
+use crate::plan::cluster::records::record_of;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

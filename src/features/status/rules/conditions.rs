@@ -2,13 +2,15 @@
 
 use crate::model::own::slow::Steering;
 use crate::model::{Brake, DutyMode};
-use crate::plan::autopilot::{Status, explain, record_of};
+use crate::plan::autopilot::Status;
+use crate::plan::autopilot::capacity::Verdict;
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::broken::faults_on;
 use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::records::record_of;
 use crate::plan::integrity::meta_scrub;
-use crate::plan::placement::capacity::Verdict;
-use crate::plan::volumes::partition::{Found, Trouble, Troubled};
+use crate::plan::volumes::findings::{Found, Trouble, Troubled};
+use crate::plan::waits::explain;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

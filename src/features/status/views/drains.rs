@@ -4,12 +4,13 @@ use super::work::{Work, WorkState, bytes_moved, copied_and_left};
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, Ending, PartitionKind};
 use crate::plan::autopilot::Targets;
-use crate::plan::cluster::Cluster;
+use crate::plan::cluster::records::is_stalled;
 use crate::plan::cluster::reports::sum;
+use crate::plan::cluster::{Cluster, meta_drains};
 use crate::plan::moves::disks::{has_failed, is_stuck, leavers};
-use crate::plan::moves::drain::{meta, node::has_rest};
-use crate::plan::moves::precedence::is_stalled;
-use crate::plan::moves::waits::Reason;
+use crate::plan::moves::drain::node::has_rest;
+use crate::plan::schedule::meta_drain::round;
+use crate::plan::waits::Reason;
 use crate::state::State;
 use crate::view::deletion::encoded;
 use crate::view::units::count;
@@ -191,23 +192,23 @@ fn counted(
 
 pub(super) fn of_meta_node(cluster: &Cluster<'_>, addr: &str) -> Option<Work> {
     let state = cluster.state;
-    let status = match meta::status(state, addr)? {
-        meta::Status::Running => WorkState::Running,
-        meta::Status::Finishing => WorkState::Finishing,
-        meta::Status::Paused => WorkState::Paused,
-        meta::Status::Failed => WorkState::Failed,
+    let status = match meta_drains::status(state, addr)? {
+        meta_drains::Status::Running => WorkState::Running,
+        meta_drains::Status::Finishing => WorkState::Finishing,
+        meta_drains::Status::Paused => WorkState::Paused,
+        meta_drains::Status::Failed => WorkState::Failed,
     };
-    let (plan, request) = (meta::plan_of(state, addr), state.empty_nodes.get(addr));
+    let (plan, request) = (meta_drains::plan_of(state, addr), state.empty_nodes.get(addr));
     let (mut work, left) = (drain(addr, status), state.meta_partition_count_on(addr));
     if let Some(plan) = plan.filter(|_| work.state == WorkState::Failed) {
         let mut texts = [&plan.msg].into_iter().chain(plan.plan.iter().map(|it| &it.msg));
         work.note = texts.find(|it| !it.is_empty()).cloned().unwrap_or_default();
     }
-    if let Some(why) = request.and_then(|it| meta::failure(state, it)).filter(|_| left > 0) {
+    if let Some(why) = request.and_then(|it| meta_drains::failure(state, it)).filter(|_| left > 0) {
         work.note = why;
     }
-    if meta::goals(state).contains(addr) {
-        let round = meta::round(cluster, &mut Targets::new(cluster), addr);
+    if meta_drains::goals(state).contains(addr) {
+        let round = round(cluster, &mut Targets::new(cluster), addr);
         let mut waits = round.into_iter().filter_map(|(id, target)| Some((id, target.err()?)));
         if let Some((id, reason)) = waits.find(|(_, reason)| *reason != Reason::CopyLimit) {
             work.note = format!("partition {id}: {reason}");

@@ -6,8 +6,8 @@ use crate::plan::cluster::Cluster;
 use crate::plan::cluster::broken::{fault_of, faults_on};
 use crate::plan::cluster::liveness::Liveness;
 use crate::plan::cluster::maintenance::quiet;
+use crate::plan::cluster::usable::meta_node_over_threshold;
 use crate::plan::placement::racks::Rack;
-use crate::plan::placement::usable::meta_node_over_threshold;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -5,7 +5,7 @@ use crate::model::PartitionKind;
 use crate::plan::autopilot::Status;
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::liveness::Liveness;
-use crate::plan::volumes::partition::{Found, Trouble};
+use crate::plan::volumes::findings::{Found, Trouble};
 use crate::view::masters::MasterView;
 use serde::{Deserialize, Serialize};
 

@@ -4,7 +4,7 @@ use super::first_word;
 use crate::limits::GIB;
 use crate::model::{PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
-use crate::plan::volumes::partition::{Found, Trouble};
+use crate::plan::volumes::findings::{Found, Trouble};
 use crate::plan::volumes::volume::{Facts, inode_count, unreported_partitions, used_bytes};
 use serde::{Deserialize, Serialize};
 

@@ -4,9 +4,11 @@ use super::drains;
 use crate::ids::PartitionId;
 use crate::model::{Duty, DutyMode, Ending, Move, PartitionKind, PastMove, Phase, ScrubRun};
 use crate::plan::autopilot::forecast::DrainEnds;
-use crate::plan::autopilot::{Progress, Status, explain, record_of};
+use crate::plan::autopilot::{Progress, Status};
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::records::record_of;
 use crate::plan::cluster::reports::sum;
+use crate::plan::waits::explain;
 use crate::view::moves::progress;
 use serde::{Deserialize, Serialize};
 

@@ -3,10 +3,10 @@
 use super::Summary;
 use crate::features::status::rules::growth::{Growth, usage};
 use crate::model::{ApprovedStop, PartitionKind};
+use crate::plan::autopilot::capacity::Verdict;
 use crate::plan::cluster::Cluster;
 use crate::plan::cluster::maintenance::approved_stops;
 use crate::plan::cluster::reports::sum;
-use crate::plan::placement::capacity::Verdict;
 use crate::state::State;
 use crate::view::capacity::RoomView;
 use crate::view::units::age;

@@ -1,4 +1,4 @@
-//! Drains meta nodes: the executor of `plan::moves::drain::meta`. As in v3.5.3, `/metaNode/decommission` waits for its moves.
+//! Drains meta nodes: the executor of `plan::cluster::meta_drains`. As in v3.5.3, `/metaNode/decommission` waits for its moves.
 
 use crate::ids::Term;
 use crate::limits;
@@ -10,9 +10,10 @@ use crate::master::moves::meta::{
 use crate::master::moves::requests::Requests;
 use crate::model::{Actor, EmptyNode, Key, PartitionKind};
 use crate::plan::autopilot::{Refusal, Targets};
+use crate::plan::cluster::meta_drains::{self as drain, Known, Step};
 use crate::plan::moves::ASK_AGAIN_AFTER;
-use crate::plan::moves::drain::meta::{self as drain, Known, Step};
 use crate::plan::moves::meta::allowed::unknown;
+use crate::plan::schedule::meta_drain;
 use crate::state::{State, Txn};
 use crate::view::moves::PlannedMove;
 use crate::wire::reply::{ApiError, errors};
@@ -51,7 +52,7 @@ fn planned_targets(master: &Master, moves: &[MetaMove]) -> Vec<Option<Result<Str
     let mut targets = Targets::without_budgets(&cluster);
     let mut target = |it: &MetaMove| {
         let mp = moment.state.meta_partitions.get(&it.partition).filter(|_| it.to.is_empty())?;
-        match drain::target(&cluster, &mut targets, mp, (&it.from, &[])) {
+        match meta_drain::target(&cluster, &mut targets, mp, (&it.from, &[])) {
             Ok(to) => Some(Ok(to)),
             Err(Refusal::NoTarget(why)) => Some(Err(why)),
             Err(Refusal::Busy) => None,

@@ -10,8 +10,11 @@ use crate::model::{
     Actor, BalancePlan, DecommissionDisk, EmptyNode, IgnoredPartition, Key, PartitionKind,
 };
 use crate::plan::autopilot::Targets;
-use crate::plan::moves::drain::{disk, meta};
+use crate::plan::cluster::meta_drains;
+use crate::plan::moves::drain::disk;
 use crate::plan::moves::precedence::Rank;
+use crate::plan::schedule::meta_drain::round;
+use crate::plan::schedule::meta_plan;
 use crate::state::Txn;
 
 /// The partitions of a disk that did not simply get a move.
@@ -67,12 +70,12 @@ impl Requests<'_> {
         // Reading the goal's records makes a change of them conflict with these moves.
         let plan = txn.read::<BalancePlan>(&Key::BalancePlan.to_string());
         txn.read::<EmptyNode>(&Key::EmptyNode(addr.to_owned()).to_string());
-        if !meta::goals(state).contains(addr) {
+        if !meta_drains::goals(state).contains(addr) {
             return false;
         }
         let requests = Requests { actor: &Actor::MetaDrain, ..*self };
         let mut started = Vec::new();
-        for (partition, target) in meta::round(cluster, &mut Targets::new(cluster), addr) {
+        for (partition, target) in round(cluster, &mut Targets::new(cluster), addr) {
             let to = target.ok().and_then(|to| state.peer(PartitionKind::Meta, &to));
             let request = MetaMove { partition, from: addr.to_owned(), to: String::new() };
             match to.map(|to| requests.migrate_meta(txn, &request, &to).map(|_| to.addr)) {
@@ -87,9 +90,9 @@ impl Requests<'_> {
         else {
             return !started.is_empty();
         };
-        let next = meta::plan::followed(cluster, &plan, addr, &started);
+        let next = meta_plan::followed(cluster, &plan, addr, &started);
         if next.status == status::DONE && txn.meta_node_by_addr(addr).is_some() {
-            txn.put(meta::removal(addr, &Actor::MetaDrain, cluster.wall_secs, self.term));
+            txn.put(meta_drains::removal(addr, &Actor::MetaDrain, cluster.wall_secs, self.term));
         }
         let has_changed = next != *plan;
         if has_changed {

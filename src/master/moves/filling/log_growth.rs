@@ -11,7 +11,7 @@ use crate::model::{Move, PartitionKind, Phase};
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::MoveChange;
 use crate::plan::moves::reservations::free_on;
-use crate::plan::moves::room::may_be_reserved;
+use crate::plan::placement::room::may_be_reserved;
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
 

@@ -3,7 +3,7 @@
 use super::target::Target;
 use crate::mutants::mutant;
 use crate::plan::moves::reservations::{Claim, Room};
-use crate::plan::moves::waits::Reason;
+use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
 use std::time::Duration;
 

@@ -20,7 +20,7 @@ use crate::plan::integrity::origins::Origins;
 use crate::plan::integrity::overdue;
 use crate::plan::moves::gate::is_failing;
 use crate::plan::moves::settling::is_deferred;
-use crate::plan::moves::waits::Reason;
+use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use std::collections::BTreeSet;

@@ -15,7 +15,7 @@ use crate::plan::cluster::capability::Capability;
 use crate::plan::cluster::reports::sum;
 use crate::plan::integrity::compare::wanted;
 use crate::plan::integrity::copies::{is_condemned, is_stale};
-use crate::plan::moves::waits::Reason;
+use crate::plan::waits::Reason;
 use crate::wire::node_error::NodeError;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;

@@ -5,7 +5,7 @@ use crate::limits::PAGE;
 use crate::master::replicas::compare::{Difference, Holes, Span, Use, compare};
 use crate::model::FindingKind;
 use crate::plan::cluster::reports::sum;
-use crate::plan::moves::waits::Reason;
+use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;

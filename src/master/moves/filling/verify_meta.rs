@@ -6,8 +6,8 @@ use crate::master::replicas::divergence::{Comparison, compare, disputed, receive
 use crate::master::replicas::loading::load_meta_replica as load;
 use crate::model::{Evidence, Move, Phase};
 use crate::mutants::mutant;
+use crate::plan::cluster::partition::Partition;
 use crate::plan::moves::Reached;
-use crate::plan::volumes::partition::Partition;
 use crate::wire::reply::ApiError;
 use futures::future::try_join_all;
 use std::time::Duration;

@@ -22,7 +22,7 @@ use std::time::Duration;
 const PINGS_AT_A_TIME: usize = 64;
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
 /// A verifier that has timed out is not used for this time. It may still answer pings.
-const BACKOFF: Duration = Duration::from_secs(300);
+const BACKOFF: Duration = Duration::from_mins(5);
 
 /// What this master knows of a node's verifier.
 #[derive(Clone, Default)]

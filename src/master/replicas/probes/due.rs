@@ -2,11 +2,10 @@
 
 use super::is_at_ease;
 use crate::ids::{PartitionId, Term, VolumeId};
-use crate::model::Members;
-use crate::model::{PartitionKey, PartitionKind};
+use crate::model::{Members, PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
+use crate::plan::cluster::partition::Partition;
 use crate::plan::integrity::overdue;
-use crate::plan::volumes::partition::Partition;
 use crate::state::State;
 use imbl::ordmap::DiffItem;
 use std::collections::BTreeMap;

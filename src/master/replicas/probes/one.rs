@@ -121,7 +121,7 @@ impl Probe<'_> {
         self.mark(host).await?;
         self.mark_again(host).await?;
         let mut outcome = self.follow(before, STALLED_AFTER).await;
-        if NodeError::Forbidden.is_in(&why) && !self.is_forbidden {
+        if NodeError::Forbidden.is_in(why) && !self.is_forbidden {
             outcome.seen.failure = Some(format!("{host} still forbids reads and writes"));
         }
         Ok(outcome)

@@ -11,16 +11,15 @@ use super::repeats::Repeats;
 use crate::cluster::Moment;
 use crate::cluster::capability::REPAIRING_FLAG;
 use crate::cluster::liveness::Liveness;
+use crate::cluster::records::{is_blank, was_restored};
 use crate::cluster::settings::Rules;
 use crate::go::List;
 use crate::limits::{DATA_NODE_RESERVED, NODE_LOADS_WITHIN, NODE_TIMEOUT};
-use crate::model::InPool;
 use crate::model::cubefs::topology::zone_or_default;
 use crate::model::{
-    DataNode, DataPartition, DecommissionStatus, InternedList, PartitionKind, PartitionStatus,
+    DataNode, DataPartition, DecommissionStatus, InPool, InternedList, PartitionKind,
+    PartitionStatus,
 };
-use crate::recovery::readdressed::is_blank;
-use crate::recovery::unrecorded::was_restored;
 use crate::state::State;
 use crate::wire::peer::Peer;
 use crate::wire::report::{DataNodeHeartbeatResponse, DataPartitionReport};

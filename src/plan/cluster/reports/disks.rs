@@ -6,10 +6,10 @@
 use super::Reports;
 use super::change::Correction;
 use crate::cluster::Moment;
+use crate::cluster::records::may_be_removed;
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DataPartition, PartitionKind};
 use crate::mutants::mutant;
-use crate::volumes::volume::may_be_removed;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Which report of a node this is.

@@ -14,9 +14,9 @@ const LOOKS_WITHIN: Duration = Duration::from_secs(5);
 const BEHIND_FOR: Duration = Duration::from_secs(12);
 /// Overload prolongs a wait for clients by this much at most. A leader that is behind usually still serves
 /// views, and a lasting overload must not keep partitions read-only.
-pub(crate) const PROLONGED_MAX: Duration = Duration::from_secs(300);
+pub(crate) const PROLONGED_MAX: Duration = Duration::from_mins(5);
 /// No wait for clients reaches further back.
-const LAPSES_KEPT_FOR: Duration = Duration::from_secs(900);
+const LAPSES_KEPT_FOR: Duration = Duration::from_mins(15);
 
 /// Times are monotonic. A clone costs nothing.
 #[derive(Clone, Debug, Default)]

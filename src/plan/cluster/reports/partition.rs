@@ -2,8 +2,8 @@
 
 use super::peers::LocalPeers;
 use super::repeats::Link;
+use crate::cluster::partition::Partition;
 use crate::model::{InternedList, PartitionStatus};
-use crate::volumes::partition::Partition;
 use crate::wire::peer::Peer;
 use std::sync::Arc;
 use std::time::Duration;

@@ -69,7 +69,7 @@ impl DataNodeReport {
     pub fn is_filled(&self) -> bool {
         self.total > 0
             && self.reserved.0.is_empty()
-            && crate::placement::usable::data_node_is_full(self)
+            && crate::cluster::usable::data_node_is_full(self)
     }
 }
 

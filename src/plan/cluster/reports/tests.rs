@@ -2,6 +2,7 @@
 //! Method: heartbeats into a small world.
 
 use super::*;
+use crate::cluster::partition::life;
 use crate::go::List;
 use crate::go::json::to_vec;
 use crate::ids::{NodeId, PartitionId};
@@ -11,7 +12,6 @@ use crate::model::{
     Zone,
 };
 use crate::volumes::data_partition::check_volume;
-use crate::volumes::partition::life;
 use crate::wire::peer::Peer;
 use crate::wire::report::{
     DataNodeHeartbeatResponse, DataPartitionReport, PostedHeartbeat, QuotaReportInfo,

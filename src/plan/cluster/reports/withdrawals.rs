@@ -12,7 +12,7 @@ use std::time::Duration;
 /// A client drops at most a third of its partitions in one refresh, and half may move together. So it needs two.
 const DROPPED_AFTER: Duration = CLIENTS_KNOW_AFTER.saturating_add(Duration::from_secs(60));
 /// A node that does not restart is offered again after this time.
-const NODE_FOR: Duration = Duration::from_secs(300);
+const NODE_FOR: Duration = Duration::from_mins(5);
 /// The same for a partition whose move does not begin. One that has begun is read-only by then.
 const PARTITION_FOR: Duration = Duration::from_secs(30);
 

@@ -6,14 +6,15 @@
 use super::View;
 use crate::cluster::broken::is_broken;
 use crate::cluster::capability::may_copy;
+use crate::cluster::partition::{is_lost, life};
 use crate::cluster::replica_life::Life;
 use crate::integrity::copies::{is_complete, is_stale};
 use crate::model::{DataPartition, Ending, PartitionKind, PartitionStatus, Phase};
-use crate::moves::room::{RESERVED_WITHIN, lacks_room, may_be_reserved};
-use crate::moves::waits::Reason;
-use crate::moves::{Action, Ask, MoveChange, allowed, fence, finish, wait};
+use crate::moves::{Action, Ask, MoveChange, allowed, finish, wait};
 use crate::mutants::mutant;
-use crate::volumes::partition::{is_lost, life};
+use crate::placement::room::{RESERVED_WITHIN, lacks_room, may_be_reserved};
+use crate::volumes::fence;
+use crate::waits::Reason;
 use crate::wire::reply::{ApiError, Lack};
 use std::time::Duration;
 

@@ -1,16 +1,15 @@
 //! The step that removes the old data replica of a move.
 
 use super::{View, failed, lost};
+use crate::cluster::partition::{is_lost, life};
 use crate::cluster::replica_life::Life;
+use crate::integrity::copies::is_relieved;
 use crate::model::{DataPartition, Duty, Task};
 use crate::moves::gate::{self, Basis, Permit, Refusal};
-use crate::moves::movable::is_relieved;
-use crate::moves::waits::Reason;
 use crate::moves::{Action, Ask, MoveChange, PATIENCE_SECS, allowed, source, wait, wait_to_remove};
 use crate::mutants::mutant;
-use crate::volumes::partition::{is_lost, life};
-use crate::wire::reply::Lack;
-use crate::wire::reply::{ApiError, errors};
+use crate::waits::Reason;
+use crate::wire::reply::{ApiError, Lack, errors};
 use std::time::Duration;
 
 pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {

@@ -1,13 +1,14 @@
 //! What each step of a move changes in its record and in that of the data partition.
 
+use crate::cluster::partition::Partition;
+use crate::integrity::copies::is_relieved;
 use crate::model::own::move_details::Proof;
 use crate::model::{
     DataPartition, Duty, Ending, Leftover, Move, Phase, ReplicaDisk, Task, Transfer,
 };
-use crate::moves::movable::{Effect, Stamp, is_relieved, leftover};
+use crate::moves::movable::{Effect, Stamp, leftover};
 use crate::moves::{MoveChange, advance, allowed, attempts, fields};
 use crate::mutants::mutant;
-use crate::volumes::partition::Partition;
 use crate::wire::reply::Lack;
 
 pub(super) fn change(

@@ -1,7 +1,8 @@
 //! Automatic drains of disks that nodes report as broken.
 
 use super::disk::DiskDecommission;
-use super::{generation, is_in_progress};
+use super::is_in_progress;
+use crate::cluster::records::generation;
 use crate::ids::PartitionId;
 use crate::model::{Actor, DataNode, DecommissionDisk, DecommissionStatus, DecommissionType};
 use crate::moves::disks::on_disk;

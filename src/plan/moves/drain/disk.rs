@@ -1,8 +1,7 @@
 //! Draining one disk of a data node.
 
-use super::{
-    DrainError, are_late, check_target, generation, is_in_progress, is_needed, with, without,
-};
+use super::{DrainError, are_late, check_target, is_in_progress, is_needed, with, without};
+use crate::cluster::records::generation;
 use crate::ids::PartitionId;
 use crate::limits;
 use crate::model::{

@@ -1,7 +1,8 @@
 //! Draining a data node. Each of its disks is drained, and its progress follows from theirs.
 
 use super::disk::{self, DiskDecommission};
-use super::{DrainError, are_late, check_target, generation, is_in_progress, is_needed};
+use super::{DrainError, are_late, check_target, is_in_progress, is_needed};
+use crate::cluster::records::generation;
 use crate::go::List;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, DecommissionType};
 use crate::moves::disks::{Tally, holds_data, is_empty};

@@ -3,13 +3,12 @@
 use super::{Basis, Permit, Refusal, is_forced};
 use crate::cluster::Cluster;
 use crate::cluster::capability::may_force_meta;
+use crate::cluster::partition::{Partition, life, runs_raft};
 use crate::cluster::replica_life::Life;
-use crate::integrity::copies::is_complete;
+use crate::integrity::copies::{is_complete, is_relieved};
 use crate::model::{MetaPartition, Move};
 use crate::moves::meta::allowed::majority_is_left;
-use crate::moves::movable::is_relieved;
 use crate::mutants::mutant;
-use crate::volumes::partition::{Partition, life, runs_raft};
 use crate::wire::reply::ApiError;
 
 /// # Errors

@@ -2,10 +2,10 @@
 
 use super::{Permit, Refusal};
 use crate::cluster::Cluster;
+use crate::cluster::records::may_be_removed;
 use crate::model::{MetaPartition, PartitionKey, PartitionKind};
 use crate::state::State;
 use crate::volumes::empty_partitions::{Frozen, Uploads, judge};
-use crate::volumes::volume::may_be_removed;
 use crate::wire::reply::ApiError;
 
 /// A node may delete a replica that the records no longer name, or whose volume's deletion is final.

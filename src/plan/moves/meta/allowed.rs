@@ -1,16 +1,15 @@
 //! Whether a meta partition may lose or gain a replica.
 
+pub use crate::cluster::partition::has_unheard_hosts;
+use crate::cluster::partition::{Partition, counts_since, leader, live_hosts, members, spread};
 use crate::cluster::{Cluster, capability};
-use crate::model::Members;
-use crate::model::{MetaPartition, PartitionKind};
-use crate::moves::{BACK_WITHIN, LATE_MAX};
+use crate::model::{Members, MetaPartition, PartitionKind};
+use crate::moves::LATE_MAX;
 use crate::placement::eligibility::{
     Chooser, DRAINING, LEFTOVER, MIXED_RELEASES, NewReplica, RELEASE, Site,
 };
 use crate::quorum::Quorum;
-use crate::volumes::meta_partition::{leader, live_hosts};
-pub use crate::volumes::partition::has_unheard_hosts;
-use crate::volumes::partition::{Partition, counts_since, members, spread};
+use crate::waits::BACK_WITHIN;
 use crate::wire::reply::{ApiError, errors, no_node};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -252,7 +251,7 @@ pub fn stays(cluster: &Cluster<'_>, addr: &str) -> Result<(), ApiError> {
     NewReplica::default().on(cluster, &node).require(&[&DRAINING])
 }
 
-pub(super) fn site<'a>(cluster: &Cluster<'a>, addr: &str) -> Result<Site<'a>, ApiError> {
+pub(crate) fn site<'a>(cluster: &Cluster<'a>, addr: &str) -> Result<Site<'a>, ApiError> {
     Site::of(cluster, PartitionKind::Meta, addr).ok_or_else(|| unknown(addr))
 }
 

@@ -1,6 +1,7 @@
 //! What the rules judge: a node, and the replica that looks for one.
 
 use crate::cluster::liveness::Liveness;
+use crate::cluster::partition::{Partition, is_lost, leader, life};
 use crate::cluster::replica_life::Life;
 use crate::cluster::reports::{DataNodeReport, MetaNodeReport};
 use crate::cluster::{Cluster, broken};
@@ -9,11 +10,10 @@ use crate::integrity::copies::is_condemned;
 use crate::model::{
     DataNode, DataPartition, Duty, MetaNode, MetaPartition, PartitionKind, Pool, Volume,
 };
-use crate::moves::meta::size::MetaSizes;
-use crate::moves::room::{Incoming, size_of};
+use crate::placement::meta_size::MetaSizes;
 use crate::placement::racks::{Rack, RackLevel, name_or_default};
+use crate::placement::room::{Incoming, size_of};
 use crate::placement::{ZoneMap, domain, machine};
-use crate::volumes::partition::{Partition, is_lost, leader, life};
 
 /// A storage node, and where it stands.
 #[derive(Clone, Copy, Debug)]

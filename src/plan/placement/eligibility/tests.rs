@@ -1,10 +1,8 @@
 use super::*;
 use crate::autopilot::Targets;
-use crate::model::MediaType;
-use crate::model::Pool;
-use crate::model::{Leftover, MetaNode, Volume};
-use crate::moves::meta::target;
+use crate::model::{Leftover, MediaType, MetaNode, Pool, Volume};
 use crate::placement::{Policy, Selectors, choose};
+use crate::schedule::meta_target;
 use crate::world::{World, data_addr, meta_addr, random};
 
 #[test]
@@ -17,8 +15,15 @@ fn only_a_repair_leaves_the_zone_of_its_volume() {
     world.hear_meta_partitions(&[&mp], 1);
     let finds = |world: &World| {
         let (cluster, selectors) = (world.view(), &mut Selectors::default());
-        target::choose(&cluster, selectors, &mut Targets::new(&cluster), &mp, (&from, None), &[])
-            .is_ok()
+        meta_target::choose(
+            &cluster,
+            selectors,
+            &mut Targets::new(&cluster),
+            &mp,
+            (&from, None),
+            &[],
+        )
+        .is_ok()
     };
     assert!(!finds(&world));
     world.pass(600);

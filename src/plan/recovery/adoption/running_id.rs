@@ -1,8 +1,8 @@
 //! The ID with which a node runs. It learns its ID only when it registers, and adoption may change its record afterwards.
 
 use crate::cluster::Cluster;
+use crate::cluster::records::was_restored;
 use crate::ids::NodeId;
-use crate::recovery::unrecorded::was_restored;
 
 /// Nodes whose record has got another id since they started. A restart that this cluster's records have missed
 /// is not known.

@@ -1,11 +1,11 @@
 //! Partitions as the nodes report them, whatever the records say.
 
 use crate::cluster::Cluster;
+use crate::cluster::partition::{Partition, is_reported};
 use crate::cluster::reports::Replica;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::recovery::strays::{Stray, is_visitor, live_strays};
 use crate::recovery::unrecorded::{record_of, unrecorded};
-use crate::volumes::partition::{Partition, is_reported};
 use crate::wire::peer::Peer;
 use std::collections::{BTreeMap, BTreeSet};
 

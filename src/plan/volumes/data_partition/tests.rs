@@ -1,6 +1,7 @@
 //! Goal: the status of a data partition, also under a new leader. Method: heartbeats and time.
 
 use super::*;
+use crate::cluster::partition::{life, live_hosts, lost_its_leader};
 use crate::limits::GIB;
 use crate::wire::report::StatOfStorageClass;
 use crate::world::*;

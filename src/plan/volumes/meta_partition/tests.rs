@@ -1,6 +1,7 @@
 //! Goal: status, ranges and splits of meta partitions. Method: heartbeats, random ranges.
 
 use super::*;
+use crate::cluster::partition::lost_its_leader;
 use crate::limits::GIB;
 use crate::model::MetaNode;
 use crate::wire::report::MetaPartitionReport;

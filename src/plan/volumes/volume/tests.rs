@@ -1,6 +1,7 @@
 //! Goal: when a volume is full, gets partitions and is deleted. Method: tables over one volume.
 
 use super::*;
+use crate::cluster::records::may_be_removed;
 use crate::go::Time;
 use crate::model::own::slow::{Device, Mark, Marks, Steering};
 use crate::model::{DataPartition, StorageClass, VolumeStatus};

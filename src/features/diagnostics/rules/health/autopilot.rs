@@ -2,8 +2,8 @@
 
 use super::{Case, Cases, Severity, Subject, Symptom};
 use crate::model::{Autopilot, Brake, Duty, DutyMode};
-use crate::plan::autopilot::{Progress, Status, explain};
-use crate::plan::moves::waits::Reason;
+use crate::plan::autopilot::{Progress, Status};
+use crate::plan::waits::{Reason, explain};
 use crate::view::health_code::Code;
 use crate::view::units::count;
 

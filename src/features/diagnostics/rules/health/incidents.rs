@@ -13,7 +13,7 @@ use super::{Severity, cold_start};
 use crate::plan::autopilot::Status;
 use crate::plan::autopilot::forecast::Forecast;
 use crate::plan::cluster::Cluster;
-use crate::plan::volumes::partition::Found;
+use crate::plan::volumes::findings::Found;
 use crate::view::health_code::Code;
 use crate::view::incident::Incident;
 use crate::view::masters::MasterView;

@@ -12,7 +12,7 @@ use crate::view::health_code::Code;
 use std::time::Duration;
 
 /// A scrub that has been due for longer is named.
-const OVERDUE_AFTER: Duration = Duration::from_secs(3_600);
+const OVERDUE_AFTER: Duration = Duration::from_hours(1);
 
 pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 7] {
     let age = |since: i64| {

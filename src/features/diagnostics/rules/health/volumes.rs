@@ -4,8 +4,8 @@ use super::{Case, Cases, Known, NEARLY_FULL_PERCENT, Severity, Symptom, volume_n
 use crate::limits::GIB;
 use crate::model::{PartitionKind, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
-use crate::plan::placement::margin::Margins;
-use crate::plan::volumes::partition::Found;
+use crate::plan::volumes::findings::Found;
+use crate::plan::volumes::margin::Margins;
 use crate::plan::volumes::volume::{Facts, used_bytes};
 use crate::plan::volumes::writes::{refuses_old_clients, takes_new_data};
 use crate::view::health_code::Code;

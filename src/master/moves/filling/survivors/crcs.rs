@@ -6,20 +6,20 @@ use crate::limits;
 use crate::master::replicas::replica::on;
 use crate::mutants::mutant;
 use crate::plan::moves::settling::CRC_AFTER;
-use crate::plan::moves::waits::Reason;
+use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use std::time::Duration;
 
 /// Between two listings while a copy gets its CRCs. Without progress for the second time, the rest is read.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-const STALLED_AFTER: Duration = Duration::from_secs(900);
+const STALLED_AFTER: Duration = Duration::from_mins(15);
 /// A node needs 100 ms for each CRC. Where so many extents fit into what is read at once, reading is far faster.
 const SMALL_EXTENTS: u64 = 2_048;
 /// A listing can fall into a node's pass over its disk. The next one then saves most of the reading.
 const LESS_WHILE_ARRIVING: u64 = 64;
 /// A read clears the CRC of an extent until its node's next pass over the disk. Under overwrites it may never return.
-const RESTORED_WITHIN: Duration = Duration::from_secs(180);
+const RESTORED_WITHIN: Duration = Duration::from_mins(3);
 const RESTORED_WITHIN_IF_BUSY: Duration = Duration::from_secs(70);
 const RESTORED_POLL_INTERVAL: Duration = Duration::from_secs(10);
 

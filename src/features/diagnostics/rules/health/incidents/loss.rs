@@ -4,20 +4,19 @@ use super::super::cases::{Case, Subject};
 use super::super::volumes::is_in_use;
 use super::{Context, NAMED_MAX, Triage, agree, ctl};
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::Members;
-use crate::model::{Duty, Move, PartitionKey, PartitionKind, Task, VolumeType};
+use crate::model::{Duty, Members, Move, PartitionKey, PartitionKind, Task, VolumeType};
 use crate::mutants::mutant;
-use crate::plan::autopilot::{Obstacle, explain, record_of};
-use crate::plan::cluster::Cluster;
 use crate::plan::cluster::capability::MOVES;
 use crate::plan::cluster::liveness::Liveness;
+use crate::plan::cluster::partition::{Partition, is_lost};
+use crate::plan::cluster::records::{is_stalled, record_of};
+use crate::plan::cluster::{Cluster, meta_drains};
 use crate::plan::integrity::copies::unverified;
 use crate::plan::moves::allowed::stalls_pair;
-use crate::plan::moves::drain::{is_in_progress, meta};
-use crate::plan::moves::precedence::is_stalled;
-use crate::plan::moves::waits::Reason;
-use crate::plan::volumes::partition::{Partition, Trouble, is_lost};
+use crate::plan::moves::drain::is_in_progress;
+use crate::plan::volumes::findings::Trouble;
 use crate::plan::volumes::writes::{Budgets, Outlook};
+use crate::plan::waits::{Obstacle, Reason, explain};
 use crate::state::State;
 use crate::view::health_code::Code;
 use crate::view::incident::Incident;
@@ -61,7 +60,7 @@ impl Loss {
     ) -> Self {
         let (cluster, state) = (&cx.cluster, cx.cluster.state);
         let (mut loss, mut volumes) = (Self::default(), BTreeSet::new());
-        let drained_meta_nodes = &meta::goals(state) & nodes;
+        let drained_meta_nodes = &meta_drains::goals(state) & nodes;
         let mut add = |key @ (kind, id): PartitionKey,
                        volume: VolumeId,
                        [hosts, wanted, lost]: [usize; 3],

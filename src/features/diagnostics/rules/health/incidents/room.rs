@@ -3,7 +3,7 @@
 use super::{NAMED_MAX, Triage, agree, ctl};
 use crate::features::diagnostics::rules::health::Subject;
 use crate::model::{Duty, PartitionKind};
-use crate::plan::placement::capacity::Verdict;
+use crate::plan::autopilot::capacity::Verdict;
 use crate::view::capacity::{place, remedy};
 use crate::view::health_code::Code;
 use crate::view::incident::Incident;

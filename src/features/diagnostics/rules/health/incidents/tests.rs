@@ -5,8 +5,8 @@ use crate::model::{
     Autopilot, Brake, Damage, DataNode, DataPartition, Duty, DutyMode, Finding, MetaNode, Outage,
     PartitionKind, ReplicaDisk, Silence,
 };
-use crate::plan::autopilot::Obstacle;
 use crate::plan::volumes::data_partition::check_volume;
+use crate::plan::waits::Obstacle;
 use crate::plan::world::{World, data_addr, data_heartbeat, meta_heartbeat};
 use crate::view::health_code::Code;
 use std::time::Duration;

@@ -2,16 +2,16 @@
 //!
 //! Its destinations are a forecast until a move begins.
 
-use super::target;
+use super::meta_drain::target;
 use crate::autopilot::{Refusal, Targets};
 use crate::cluster::Cluster;
+use crate::cluster::meta_drains::why_stopped;
 use crate::ids::PartitionId;
 use crate::model::cubefs::balance::{kind, status};
 use crate::model::{
-    Actor, BalancePlan, Ending, MetaPartition, PartitionBalance, PartitionKind, PastMove,
-    ReplicaBalance,
+    Actor, BalancePlan, Ending, MetaPartition, PartitionBalance, PartitionKind, ReplicaBalance,
 };
-use crate::moves::meta::size::MetaSizes;
+use crate::placement::meta_size::MetaSizes;
 use crate::state::State;
 
 /// A plan for all replicas of the node. An entry without a destination says why.
@@ -83,16 +83,6 @@ pub(super) fn was_tried(plan: &BalancePlan, id: PartitionId) -> bool {
     moves.any(|it| it.status == status::RUNNING || it.status == status::ERROR)
 }
 
-/// How a move has ended that was not done.
-pub(super) fn failure(past: &PastMove) -> String {
-    match past.ending {
-        Ending::Failed => {
-            format!("the move of meta partition {} failed: {}", past.partition, past.last.error)
-        }
-        _ => format!("the move of meta partition {} was cancelled", past.partition),
-    }
-}
-
 /// The running plan of `addr` as it should be now. The `started` moves, each to a node, are committed with it.
 pub fn followed(
     cluster: &Cluster<'_>,
@@ -139,7 +129,7 @@ pub fn follow(state: &State, id: PartitionId, it: &mut ReplicaBalance, begun: Op
         let last = state.past_moves.values().rfind(|past| (past.kind, past.partition) == key)?;
         (matches!(last.last.actor, Actor::MetaDrain | Actor::MetaBalance)
             && last.ending != Ending::Done)
-            .then(|| failure(last))
+            .then(|| why_stopped(last))
     };
     let (status, msg) = match (begun.or(in_flight.map(|mv| mv.to.addr.as_str())), &*it.status) {
         (Some(to), _) => {

@@ -1,12 +1,11 @@
 //! What work waits for, and how that is put to operators.
 
-use crate::autopilot::{Obstacle, explain};
 use crate::ids::NodeSetId;
 use crate::model::{Brake, Duty, DutyMode};
-use crate::moves::settling::{ON_DISK_AFTER, ON_SLOW_DISK_AFTER};
-use crate::moves::{BACK_WITHIN, BEGIN_AFTER_SECS};
 use cfs_master_base::spans::age;
+use serde::Serialize;
 use std::fmt;
+use std::time::Duration;
 
 /// What ends a wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -563,3 +562,93 @@ impl fmt::Display for Reason {
         }
     }
 }
+
+/// Why a partition that needs a move gets none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Obstacle {
+    NoQuorum,
+    NoHealthyCopy,
+    NoTarget,
+    CommonCause,
+    Forbidden,
+    SingleReplica,
+    NotWhole,
+    MayReturn,
+    BackingOff,
+}
+
+impl Obstacle {
+    /// It does not end by itself.
+    pub fn needs_operator(self) -> bool {
+        self < Self::MayReturn
+    }
+
+    pub fn text(self) -> &'static str {
+        match self {
+            Self::NoQuorum => {
+                "no raft quorum or leader; start the nodes, or run: cfs-master ctl recover ADDR"
+            }
+            Self::NoHealthyCopy => {
+                "no healthy replica to copy from, or the faulty one may have the only correct version, by a scrub's finding, a restart of the others, or a last size that is larger or unknown; start its node, or choose one, remove the others and add new ones"
+            }
+            Self::NoTarget => "no eligible node is left, or none has room; add nodes or free space",
+            Self::CommonCause => {
+                "many running nodes have lost replicas; check their disks, or replace the replicas: cfs-master ctl autopilot run heal"
+            }
+            Self::Forbidden => {
+                "a host needs an upgrade (NODE_VERSION in health), or moves of meta partitions are disabled; to enable those: cfs-master ctl settings set ForbidMpDecommission false"
+            }
+            Self::SingleReplica => {
+                "a single replica, or a volume's only writable partition, moves only on request, because that blocks writes"
+            }
+            Self::NotWhole => {
+                "a replica is unhealthy, missing or surplus, or a failed operation has not been reset"
+            }
+            Self::MayReturn => {
+                "the autopilot's wait has not passed, in which the replica may return or be added; a node that has just started gets 10 minutes to load it"
+            }
+            Self::BackingOff => {
+                "waiting after the previous move, or for a scrub after a node's restart"
+            }
+        }
+    }
+}
+
+/// A brake's cause, and how it lifts.
+pub fn explain(brake: Brake) -> &'static str {
+    match brake {
+        Brake::Hold => {
+            "an operator has put the autopilot on hold; to end that: cfs-master ctl autopilot hold --end"
+        }
+        Brake::Restore => "the restored metadata may be incomplete; see: cfs-master ctl adopt",
+        Brake::NewLeader => "a new master leader watches the nodes for a minute first",
+        Brake::Maintenance => "maintenance or a planned restart is in progress",
+        Brake::CommonCause => {
+            "several nodes have failed together, or the master leader is cut off from them"
+        }
+        Brake::SecondOpinion => {
+            "a node sends no heartbeats, but accepts connections from a master, still leads raft groups, or retries a refused registration"
+        }
+        Brake::Fuse => "the limit of nodes that are given up in 24 hours has been reached",
+        Brake::HealFirst => "a node is unreachable or being healed, or was recently",
+        Brake::Window => "it is outside its time window",
+        Brake::Budget => {
+            "its budget for 24 hours is spent; to raise it: cfs-master ctl autopilot set --balance-gib N"
+        }
+    }
+}
+
+/// Linux writes a dirty page back after 35 s by default. The rest is for a busy disk.
+pub const ON_DISK_AFTER: Duration = Duration::from_secs(60);
+
+/// Linux only starts the writeback then. Until this time the old replica stays, or its backup does.
+pub const ON_SLOW_DISK_AFTER: Duration = Duration::from_mins(10);
+
+/// A node that restarts is back by then. Only after that does its replica leave before the new one
+/// is verified.
+pub(crate) const BACK_WITHIN: Duration = Duration::from_secs(60);
+
+/// A marked decommission begins no sooner, as in v3.5.3: one that is requested meanwhile may have a
+/// higher weight.
+pub const BEGIN_AFTER_SECS: i64 = 5;

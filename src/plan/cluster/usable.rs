@@ -1,6 +1,5 @@
 //! Whether a node can take partitions, by its record, its last report and its liveness.
 
-use super::eligibility::Facts;
 use crate::cluster::liveness::Liveness;
 use crate::cluster::reports::{DataNodeReport, MetaNodeReport};
 use crate::cluster::settings::Rules;
@@ -100,16 +99,6 @@ pub(crate) fn has_memory(report: &MetaNodeReport, rules: &Rules) -> bool {
     report.available() > rules.meta_node_reserved
         && !meta_node_over_threshold(report, rules)
         && report.partition_count < META_PARTITIONS_PER_NODE_MAX
-}
-
-/// The partitions that a node reports, and how many it may have.
-pub(crate) fn partitions_and_limit(node: Facts<'_>, rules: &Rules) -> (u32, u64) {
-    match node {
-        Facts::Data(node, report, _) => (report.partition_count, data_partition_limit(node, rules)),
-        Facts::Meta(_, report, _) => {
-            (report.partition_count, meta_partition_limit(Some(report), rules))
-        }
-    }
 }
 
 /// Meta partitions that the node may have: its own limit or the cluster's.

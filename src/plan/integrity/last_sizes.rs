@@ -29,7 +29,7 @@ fn may_become_pair(state: &State, dp: &DataPartition) -> bool {
 }
 
 /// Stores the sizes of nodes that have gone down, and forgets those of nodes that are back.
-pub(super) fn follow(cluster: &Cluster<'_>, record: &mut Autopilot) {
+pub(crate) fn follow(cluster: &Cluster<'_>, record: &mut Autopilot) {
     let all = &mut record.last_sizes;
     all.retain(|addr, sizes| record.outages.get(addr).is_some_and(|it| it.since == sizes.since));
     for (addr, outage) in &record.outages {

@@ -1,11 +1,11 @@
 //! The statistics that the leader renews every two minutes.
 
-use super::liveness::Liveness;
-use super::reports::sum;
 use crate::cluster::Cluster;
+use crate::cluster::liveness::Liveness;
+use crate::cluster::reports::sum;
+use crate::cluster::usable::{data_node_writable, meta_node_writable};
 use crate::limits::GIB;
 use crate::model::{DataNode, MediaType, MetaNode};
-use crate::placement::usable::{data_node_writable, meta_node_writable};
 use crate::volumes::volume;
 use std::collections::BTreeMap;
 

@@ -4,21 +4,11 @@
 //! `/metaNode/decommission` starts its moves itself, and stores an [`EmptyNode`], as a plan does at its end. That makes
 //! every leader remove the node once it is empty.
 
-pub mod plan;
-
-use super::{generation, has_gaps, stopped_moves};
-use crate::autopilot::{Refusal, Targets};
-use crate::cluster::Cluster;
-use crate::cluster::capability::may_copy;
+use super::records::{generation, has_gaps, stopped_moves};
 use crate::ids::{PartitionId, Term};
 use crate::model::cubefs::balance::status;
-use crate::model::{BalancePlan, EmptyNode, Ending, FailedAttempt, MetaPartition, PartitionKind};
-use crate::moves::meta::allowed;
-use crate::moves::waits::Reason;
-use crate::placement::eligibility::{Chooser, NewReplica};
+use crate::model::{BalancePlan, EmptyNode, Ending, PartitionKind, PastMove};
 use crate::state::State;
-use crate::volumes::meta_partition::leader;
-use crate::volumes::volume::may_be_removed;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 
@@ -67,7 +57,7 @@ pub fn is_active(state: &State, addr: &str) -> bool {
 pub fn failure(state: &State, request: &EmptyNode) -> Option<String> {
     let began = generation(request.asked);
     let mut stopped = stopped_moves(state, (PartitionKind::Meta, &request.addr), began);
-    let stopped = stopped.find(|it| it.ending != Ending::PartitionGone).map(|it| plan::failure(it));
+    let stopped = stopped.find(|it| it.ending != Ending::PartitionGone).map(|it| why_stopped(it));
     let forgotten =
         || "the history of moves no longer reaches back to its start: repeat the drain".to_owned();
     stopped.or_else(|| has_gaps(state, began).then(forgotten))
@@ -78,75 +68,6 @@ pub fn goals(state: &State) -> BTreeSet<&str> {
     let requested = state.empty_nodes.values().filter(|it| failure(state, it).is_none());
     let planned = state.balance_plan.as_deref().filter(|it| it.is_running());
     requested.map(|it| it.addr.as_str()).chain(planned.and_then(|it| it.drained_node())).collect()
-}
-
-/// For each replica that is still to leave the node, and has no move: its target, or what it waits for.
-pub fn round(
-    cluster: &Cluster<'_>,
-    targets: &mut Targets<'_>,
-    addr: &str,
-) -> Vec<(PartitionId, Result<String, Reason>)> {
-    let state = cluster.state;
-    let plan = plan_of(state, addr).filter(|it| it.is_running());
-    let waiting = state.meta_partitions_on(addr).filter(|mp| {
-        !state.moves.contains_key(&(PartitionKind::Meta, mp.partition_id))
-            && !plan.is_some_and(|it| plan::was_tried(it, mp.partition_id))
-    });
-    let mut decide = |mp: &MetaPartition| {
-        may_leave(cluster, mp, addr)?;
-        target(cluster, targets, mp, (addr, &[])).map_err(|why| match why {
-            Refusal::Busy => Reason::CopyLimit,
-            Refusal::NoTarget(why) => Reason::NoTarget { why: why.to_string() },
-        })
-    };
-    waiting.map(|mp| (mp.partition_id, decide(mp))).collect()
-}
-
-fn may_leave(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result<(), Reason> {
-    let state = cluster.state;
-    let stays = |why: &str| Reason::MayNotLeave { node: addr.to_owned(), why: why.to_owned() };
-    let is_going = state.volumes.get(&mp.vol_id).is_none_or(|it| may_be_removed(it));
-    if is_going || state.volume_intents.contains_key(&mp.vol_id) {
-        return Err(stays(&format!("volume {} is being created or deleted", mp.vol_name)));
-    }
-    if state.settings.forbid_mp_decommission {
-        return Err(stays("ForbidMpDecommission is set"));
-    }
-    if mp.hosts.len() > usize::from(mp.replica_num) {
-        return Err(stays(
-            "the partition has a replica too many: remove one with cfs-master ctl partition remove-replica --meta",
-        ));
-    }
-    if cluster.reports.presumes(cluster.now) || allowed::has_unheard_hosts(cluster, mp) {
-        return Err(Reason::NewMasterLeader);
-    }
-    leader(cluster, mp).ok_or(Reason::NoLeader)?;
-    allowed::may_lose(cluster, mp, addr, false)
-        .and_then(|()| may_copy(cluster, mp, addr))
-        .and_then(|()| allowed::is_time(mp, cluster.wall_secs))
-        .map_err(|why| stays(why.explanation()))
-}
-
-/// Chooses the node for the replica that leaves `from` after these failed attempts, and counts its copy.
-///
-/// # Errors
-/// None can take it now.
-pub fn target(
-    cluster: &Cluster<'_>,
-    targets: &mut Targets<'_>,
-    mp: &MetaPartition,
-    (from, failed): (&str, &[FailedAttempt]),
-) -> Result<String, Refusal> {
-    let key = (PartitionKind::Meta, mp.partition_id);
-    let replica = NewReplica::meta(cluster, Chooser::Drain, mp, from);
-    let to = targets.for_drain(key, replica, failed).map_err(|refusal| match refusal {
-        Refusal::NoTarget(why) => {
-            Refusal::NoTarget(may_copy(cluster, mp, from).err().unwrap_or(why))
-        }
-        Refusal::Busy => Refusal::Busy,
-    })?;
-    targets.take(key);
-    Ok(to)
 }
 
 /// The record that hands the node to [`next`].
@@ -215,5 +136,15 @@ pub fn next(state: &State, addr: &str, known: &Known) -> Step {
         Step::Wait
     } else {
         Step::Remove
+    }
+}
+
+/// How a move has ended that was not done.
+pub(crate) fn why_stopped(past: &PastMove) -> String {
+    match past.ending {
+        Ending::Failed => {
+            format!("the move of meta partition {} failed: {}", past.partition, past.last.error)
+        }
+        _ => format!("the move of meta partition {} was cancelled", past.partition),
     }
 }

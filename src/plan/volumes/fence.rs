@@ -12,7 +12,6 @@ use crate::cluster::capability::REPAIRING_FLAG;
 use crate::cluster::reports::Reports;
 use crate::integrity::copies::{VIEWS_RENEWED_SECS, hides_replica, renewal_secs};
 use crate::model::{DataPartition, InternedList, Move, PartitionKind, Phase};
-use crate::moves::allowed::is_healthy;
 use crate::mutants::mutant;
 use crate::state::State;
 use crate::volumes::local_clients;
@@ -100,16 +99,6 @@ pub fn wait_secs(state: &State, mv: &Move) -> i64 {
 pub fn secs_left(cluster: &Cluster<'_>, mv: &Move, lasted: Duration) -> u64 {
     let renewal = renewal_secs(cluster.reports, cluster.now).unsigned_abs();
     renewal.saturating_sub(lasted.as_secs()) * u64::from(wait_secs(cluster.state, mv) > 0)
-}
-
-/// The old replica has to leave before its replacement is added, because only that closes the open file. Two
-/// healthy replicas stay. No duty is urgent enough for that.
-pub fn must_leave_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
-    mv.fence.is_bypassed
-        && mv.duty.is_none()
-        && !dp.has_special_replica_num()
-        && dp.hosts.len() >= usize::from(dp.replica_num)
-        && dp.hosts.iter().all(|host| is_healthy(cluster, dp, host))
 }
 
 #[cfg(test)]

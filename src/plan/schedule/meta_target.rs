@@ -1,15 +1,16 @@
 //! Chooses the meta node that takes a replica.
 
-use super::allowed;
-use super::size::MetaSizes;
 use crate::autopilot::{Refusal, Targets};
-use crate::cluster::Cluster;
 use crate::cluster::capability::may_copy;
+use crate::cluster::{Cluster, meta_drains};
 use crate::model::{FailedAttempt, MetaPartition, Move, PartitionKind};
-use crate::moves::waits::Reason;
-use crate::moves::{MoveChange, drain};
+use crate::moves::MoveChange;
+use crate::moves::meta::allowed;
 use crate::placement::Selectors;
 use crate::placement::eligibility::{Chooser, NewReplica, Room};
+use crate::placement::meta_size::MetaSizes;
+use crate::schedule::meta_drain::target;
+use crate::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 
@@ -26,8 +27,8 @@ pub fn admit(
 ) -> Result<MoveChange, Reason> {
     let named = match mv.to_given {
         true => Ok(Some(mv.to.addr.clone())),
-        false if drain::meta::is_active(cluster.state, &mv.from) => {
-            drain::meta::target(cluster, targets, mp, (&mv.from, &mv.attempts)).map(Some)
+        false if meta_drains::is_active(cluster.state, &mv.from) => {
+            target(cluster, targets, mp, (&mv.from, &mv.attempts)).map(Some)
         }
         false => Ok(None),
     };

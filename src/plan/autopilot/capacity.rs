@@ -114,7 +114,7 @@ pub fn is_full(cluster: &Cluster<'_>, node: &Site<'_>) -> bool {
     match node.facts {
         Facts::Data(_, report, _) => report.is_filled(),
         Facts::Meta(_, report, _) => {
-            report.total > 0 && !crate::placement::usable::has_memory(report, cluster.rules)
+            report.total > 0 && !crate::cluster::usable::has_memory(report, cluster.rules)
         }
     }
 }

@@ -1,13 +1,12 @@
 //! How many nodes, racks and zones may fail before a partition is unavailable, or is lost.
 
 use crate::cluster::Cluster;
+use crate::cluster::partition::{Partition, lives};
 use crate::cluster::replica_life::Life;
 use crate::integrity::copies::is_complete;
-use crate::model::Members;
-use crate::model::{PartitionKind, Volume};
+use crate::model::{Members, PartitionKind, Volume};
 use crate::placement::racks::Rack;
 use crate::quorum::Quorum;
-use crate::volumes::partition::{Partition, lives};
 use crate::volumes::volume::Facts;
 use crate::volumes::writes::takes_new_data;
 use std::cmp::Reverse;

@@ -23,7 +23,7 @@ pub fn size_of(cluster: &Cluster<'_>, id: PartitionId) -> u64 {
 }
 
 /// A reservation has ended, and the node has reported that, this long after a step of its move.
-pub(crate) const RESERVED_WITHIN: Duration = Duration::from_secs(120);
+pub(crate) const RESERVED_WITHIN: Duration = Duration::from_mins(2);
 
 /// The node's refusal, or that of [`Incoming::full_disks`].
 pub(crate) fn lacks_room(why: &ApiError) -> bool {
@@ -86,7 +86,7 @@ impl Incoming {
         *sum = sum.saturating_add(bytes);
     }
 
-    pub(super) fn to(&self, node: &str, disk: &str) -> u64 {
+    pub(crate) fn to(&self, node: &str, disk: &str) -> u64 {
         let of = |disk| self.0.get(&(node.to_owned(), disk)).copied().unwrap_or_default();
         of(None).saturating_add(of(Some(disk.to_owned())))
     }

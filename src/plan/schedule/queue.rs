@@ -2,26 +2,28 @@
 //!
 //! The use of each limit is counted from the moves themselves, so there are no tokens to release.
 
-use super::precedence::{is_automatic, is_stalled};
-use super::room::{Incoming, may_be_reserved, size_of};
-use super::settling::has_copied;
-use super::{BACK_WITHIN, LATE_MAX, MoveChange, allowed, attempts, drain, mark};
 use crate::autopilot::{Refusal, Targets};
 use crate::cluster::Cluster;
+use crate::cluster::records::is_stalled;
 use crate::ids::{NodeSetId, VolumeId};
 use crate::model::{
     Cause, DataPartition, DecommissionType, Ending, Move, PartitionKind, Phase, Task,
 };
+use crate::moves::precedence::{Rank, is_automatic};
+use crate::moves::settling::has_copied;
+use crate::moves::{LATE_MAX, MoveChange, allowed, attempts, mark};
 use crate::mutants::mutant;
+use crate::placement::room::{Incoming, may_be_reserved, size_of};
 use crate::volumes::local_clients;
 use crate::volumes::writes::{Budgets, leaves_half};
+use crate::waits::BACK_WITHIN;
 
-use crate::moves::waits::Reason;
+use crate::cluster::partition::live_hosts;
+use crate::cluster::usable::data_node_writable;
 use crate::placement::Selectors;
 use crate::placement::eligibility::{Chooser, NewReplica, Site};
-use crate::placement::usable::data_node_writable;
 use crate::state::State;
-use crate::volumes::partition::live_hosts;
+use crate::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{ApiError, Lack, errors, no_node};
 use std::collections::BTreeMap;
@@ -189,9 +191,9 @@ pub fn admit(
     let is_in_zone = |addr: &str| addr != mv.from && zone(addr) == zone(&mv.from);
     let may_end = dp.has_host(&mv.from) || mv.task == Task::Add;
     let named = mv.to_given.then_some(mv.to.addr.as_str());
-    let is_planned = drain::plans(cluster.state, dp, mv);
+    let is_planned = plans(cluster.state, dp, mv);
     let found = if is_planned {
-        match drain::data_target(cluster, targets, dp, mv) {
+        match data_target(cluster, targets, dp, mv) {
             Ok(to) => Ok(to),
             Err(Refusal::Busy) => return Err(Reason::CopyLimit),
             Err(Refusal::NoTarget(why)) => Err(why),
@@ -354,6 +356,32 @@ fn given(
     // The autopilot has weighed racks against the urgency of its move.
     replica.is_repair |= mv.duty.is_some();
     replica.on(cluster, &Site::data(cluster, node)).check().map(|()| to.clone())
+}
+
+/// This queued move serves a drain, and no request has said where it goes.
+pub fn plans(state: &State, dp: &DataPartition, mv: &Move) -> bool {
+    let mut drains = state.decommission_disks_of(&mv.from);
+    !mv.to_given
+        && mv.to_set.0 == 0
+        && drains.any(|it| {
+            dp.decommission_src_disk_path == it.disk_path
+                && dp.decommission_term == it.decommission_term
+                && Rank::of_move(mv) == Rank::Operator
+        })
+}
+
+/// The node that takes the replica of such a move.
+///
+/// # Errors
+/// None can, or not now.
+pub fn data_target(
+    cluster: &Cluster<'_>,
+    targets: &mut Targets<'_>,
+    dp: &DataPartition,
+    mv: &Move,
+) -> Result<String, Refusal> {
+    let replica = NewReplica::data(cluster, Chooser::Drain, dp, &mv.from);
+    targets.for_drain((PartitionKind::Data, dp.partition_id), replica, &mv.attempts)
 }
 
 #[cfg(test)]
