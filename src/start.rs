@@ -33,7 +33,7 @@ pub enum StartError {
     Raft(#[from] raft::StartError),
     #[error(
         "storeDir has version {version}, but this binary supports only up to {}: upgrade cfs-master",
-        limits::GROUP_VERSION
+        cfs_master_base::version::supported()
     )]
     TooOld { version: u32 },
     /// A certificate or a key cannot be used.

@@ -9,13 +9,13 @@ use super::memory::{Memory, Task};
 use super::network::link::Link;
 use super::network::{Net, NetOf};
 use super::probe::{Hook, Watch};
-use super::tasks::{Panics, TasksOf};
+use super::tasks::{Panics, TasksOf, run_as};
 use super::timers::{Sleep, Timers};
 use super::trace::{Event, What};
 use super::{HostId, Shared};
 use cfs_master::env::Env;
 use madsim::runtime::{Handle, NodeHandle};
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
@@ -254,7 +254,9 @@ impl World {
             }
         };
         self.inner.net.power_on(host);
-        drop(node.spawn(Task::new(program(env), memory)));
+        let mut program = Box::pin(program(env));
+        let program = poll_fn(move |context| run_as(host, "", || program.as_mut().poll(context)));
+        drop(node.spawn(Task::new(program, memory)));
     }
 
     /// Starts a program that only waits: the caller acts with its Env.

@@ -27,6 +27,14 @@ pub fn running_host() -> Option<HostId> {
     RUNNING.get().0
 }
 
+/// Polls a task of this host.
+pub(super) fn run_as<T>(host: HostId, name: &'static str, poll: impl FnOnce() -> T) -> T {
+    let before = RUNNING.replace((Some(host), name));
+    let polled = poll();
+    RUNNING.set(before);
+    polled
+}
+
 /// What a task panics with that was made to. Any other panic ends the run.
 struct Struck;
 
@@ -88,10 +96,9 @@ impl TasksOf {
             if panics.strikes(host, name) {
                 resume_unwind(Box::new(Struck));
             }
-            let before = RUNNING.replace((Some(host), name));
-            let polled = cpu.run((host, thread), context, |context| future.poll_unpin(context));
-            RUNNING.set(before);
-            polled
+            run_as(host, name, || {
+                cpu.run((host, thread), context, |context| future.poll_unpin(context))
+            })
         });
         let task = async move {
             match AssertUnwindSafe(struck).catch_unwind().await {

@@ -13,6 +13,7 @@ use crate::master::nodes::releases::Client;
 use crate::master::volumes::mounts;
 use crate::model::{Volume, VolumeType};
 use crate::mutants::mutant;
+use crate::plan::volumes::local_clients;
 use crate::plan::volumes::writes::refuses_old_clients;
 use crate::view::volume::VolStatInfo;
 use crate::wire::reply::{ApiError, errors};
@@ -173,11 +174,14 @@ async fn note_mount(ctx: &Ctx, volume: &str, is_current: bool) {
     let (master, agent, now) =
         (&ctx.master, ctx.header("user-agent"), ctx.master.env.wall().secs());
     let addr = ctx.asker.addr.to_string();
-    master.client_releases.hear_client(
-        Client { volume: volume.to_owned(), addr, is_old: !is_current },
-        agent,
-        now,
-    );
+    let client = Client { volume: volume.to_owned(), addr, is_old: !is_current };
+    master.client_releases.hear_client(client, agent, now);
+    if local_clients::is_news(&master.state(), &ctx.said_addr(), now) {
+        let stored = master.edit_autopilot("local clients", |it| it.local_client_seen = Some(now));
+        if let Err(why) = stored.await {
+            tracing::info!(%why, "failed to record a client on a data node's machine: will retry");
+        }
+    }
 }
 
 /// The client's text in `/getAllClients`.
