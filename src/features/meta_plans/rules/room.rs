@@ -89,8 +89,11 @@ impl Need<'_> {
         high: f64,
     ) -> Option<(Force, Vec<NodeId>)> {
         let mp = cluster.state.meta_partitions.get(&self.entry.id)?;
-        let has_room =
-            |site: &Site<'_>| nodes.get(&site.id).is_some_and(|it| it.has_room(self.size, high));
+        // No replica goes to a host that another one leaves.
+        let has_room = |site: &Site<'_>| {
+            self.entry.original.iter().all(|old| old.source != site.addr)
+                && nodes.get(&site.id).is_some_and(|it| it.has_room(self.size, high))
+        };
         let mut earlier = Vec::from_iter(self.moves.iter().map(ends));
         let mut objection = Force::Waived;
         let mut chosen = Vec::new();
