@@ -13,8 +13,9 @@ pub struct Members<'a>(SmallVec<&'a str, 5>);
 impl<'a> Members<'a> {
     /// Those of a record, which lists learners among its hosts and marks them in its peers.
     pub fn new(hosts: &'a InternedList<String>, peers: &InternedList<Peer>) -> Self {
-        let is_learner = |host: &str| peers.iter().any(|it| !it.kind.votes() && it.addr == host);
-        Self::of_voters(hosts.iter().map(String::as_str).filter(|host| !is_learner(host)))
+        let learners = peers.iter().filter(|it| !it.kind.votes());
+        let all = Self::of_voters(hosts.iter().map(String::as_str));
+        learners.fold(all, |members, learner| members.without(&learner.addr))
     }
 
     /// Those that a replica reports. A member may have no replica.

@@ -209,17 +209,18 @@ impl Findings {
         let copies = living.saturating_sub(seen.replicas.iter().filter(is_no_copy).count());
         let (cluster, hosts) = (moment.view(reports), partition.hosts().len());
         let life = |host: &str| assessed_life::<P>(&cluster, &seen.replicas, host);
-        // Most partitions have all their replicas, so the counts save a look at each.
-        let has_quorum =
-            quorum(partition, |host| living == hosts || life(host) != Life::Dead).holds();
-        let is_copy = |host: &str| {
-            copies == hosts
-                || match life(host) {
-                    Life::Live => is_complete(&moment.state, (P::KIND, id), host),
-                    life => life == Life::Unknown,
-                }
+        // Most partitions have all their replicas or none, so the counts save a look at each.
+        let is_copy = |host: &str| match copies {
+            0 => false,
+            _ if copies == hosts => true,
+            _ => match life(host) {
+                Life::Live => is_complete(&moment.state, (P::KIND, id), host),
+                life => life == Life::Unknown,
+            },
         };
         let mut margins = Margins::of(&cluster, partition, is_copy);
+        let has_quorum = margins.nodes.working > 0
+            || (living > 0 && quorum(partition, |host| life(host) != Life::Dead).holds());
         // Only then does it matter which hosts have them.
         if (2..hosts).contains(&copies) {
             margins.zones = of_places(&cluster, partition, |it| it.zone);

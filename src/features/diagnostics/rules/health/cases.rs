@@ -49,7 +49,7 @@ impl fmt::Display for Subject {
 pub(super) struct Case {
     pub subject: Subject,
     /// Follows the subject in the case's name.
-    pub detail: String,
+    detail: Option<Box<str>>,
     /// That of a partition which is named with its volume. There may be a million, so they are not formatted.
     pub volume: Option<VolumeId>,
     pub age: Option<Duration>,
@@ -59,7 +59,7 @@ pub(super) struct Case {
 
 impl Case {
     pub fn of(subject: Subject) -> Self {
-        Self { subject, detail: String::new(), volume: None, age: None, is_explained: false }
+        Self { subject, detail: None, volume: None, age: None, is_explained: false }
     }
 
     pub fn node(addr: impl Display) -> Self {
@@ -92,7 +92,11 @@ impl Case {
     }
 
     pub fn with(self, detail: String) -> Self {
-        Self { detail, ..self }
+        Self { detail: Some(detail.into()), ..self }
+    }
+
+    pub fn detail(&self) -> &str {
+        self.detail.as_deref().unwrap_or_default()
     }
 
     pub fn aged(self, age: impl Into<Option<Duration>>) -> Self {
@@ -113,7 +117,7 @@ impl Case {
             (Subject::Partition((kind, id)), Some(volume)) => {
                 format!("{} {id} of {}", kind.text(), volume_name(cluster, volume))
             }
-            (subject, _) => format!("{subject}{}", self.detail),
+            (subject, _) => format!("{subject}{}", self.detail()),
         }
     }
 }

@@ -23,7 +23,7 @@ fn hash(case: &Case) -> u32 {
     let identity = match &case.subject {
         // A data partition can have several findings.
         Subject::Partition((PartitionKind::Data, _)) if case.volume.is_none() => {
-            format!("{}{}", case.subject, case.detail)
+            format!("{}{}", case.subject, case.detail())
         }
         Subject::Partition((kind, id)) => return (id.0 as u32) << 1 | *kind as u32,
         // Times and figures follow the first word.
