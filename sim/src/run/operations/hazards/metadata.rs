@@ -39,8 +39,13 @@ impl Desk {
             self.ask(&format!("/metaPartition/decommission?id={id}&addr={host}")).await;
             self.moves_end().await?;
         }
-        if self.meta_hosts(id).contains(&wrong) {
-            self.insist(&format!("/metaPartition/decommission?id={id}&addr={wrong}")).await?;
+        // The autopilot may replace it between two requests.
+        let (target, since) =
+            (format!("/metaPartition/decommission?id={id}&addr={wrong}"), self.now());
+        while self.meta_hosts(id).contains(&wrong)
+            && let Err(missed) = self.order(&target).await
+        {
+            self.persist(since, &missed, REPORTED_WITHIN).await?;
         }
         self.moves_end().await?;
         let parts =
